@@ -106,7 +106,7 @@ pub(super) async fn answer_as_leader(node: &Arc<NodeInner>, what: Ask) -> Result
     if node.local_leader(META).is_none_or(|meta| !meta.group.is_lease_open()) {
         return Ok(Answer::NotLeader(node.leader_hint(META)));
     }
-    match what {
+    let answered = match what {
         Ask::Register(description, wanted) => register(node, description, wanted).await.map(Answer::Registered),
         Ask::SetState(id, state) => set_state(node, id, state).await,
         Ask::Set(new) => set(node, new).await,
@@ -120,6 +120,13 @@ pub(super) async fn answer_as_leader(node: &Arc<NodeInner>, what: Ask) -> Result
         | Ask::Change { .. }
         | Ask::Divide(..)
         | Ask::Found(_) => Ok(Answer::Refused("this is not for the leader of the meta group".into())),
+    };
+    match answered {
+        // It leads no more, or cannot tell. Whoever does is asked again, as after a lost answer.
+        Err(error) if error.is_unavailable() || error.is_retryable() || error == TxnError::OutcomeUnknown => {
+            Ok(Answer::NotLeader(None))
+        }
+        answered => answered,
     }
 }
 
