@@ -65,8 +65,11 @@ type Shapes = HashMap<Column, Shape, ahash::RandomState>;
 pub(crate) struct Paths {
     shapes: ArcSwap<Shapes>,
     pending: Mutex<Vec<News>>,
-    /// One batch at a time.
+    /// One batch at a time goes to the meta group's leader.
     draining: tokio::sync::Mutex<()>,
+    /// One batch at a time is written down, on that leader. Never held while another node is asked: `draining` is, and whoever is
+    /// asked may by then be this node.
+    writing: tokio::sync::Mutex<()>,
     /// A task will drain soon.
     is_scheduled: AtomicBool,
     /// Of this node's replica of the meta group: counts the changes that are applied.
@@ -154,15 +157,12 @@ impl Paths {
             return Ok(());
         }
         let written = match node.leader(META) {
-            ShardRef::Local(meta) => {
-                let before = self.shapes.load_full();
-                let shapes = with_news(&before, &news);
-                let written = write_changes(node, &meta, &before, &shapes).await;
-                written.map(|()| self.shapes.store(Arc::new(shapes)))
-            }
-            // What is applied here meanwhile stays; what of this is applied later says it again.
+            ShardRef::Local(meta) => self.write(node, &meta, &news).await,
             ShardRef::Remote(meta) => tell_leader(&meta, &news).await.map(|()| {
-                self.shapes.rcu(|shapes| with_news(shapes, &news));
+                // What is applied here meanwhile stays; what of this is applied later says it again.
+                if node.local_leader(META).is_none() {
+                    self.shapes.rcu(|shapes| with_news(shapes, &news));
+                }
             }),
         };
         if let Err(error) = written {
@@ -173,9 +173,19 @@ impl Paths {
         Ok(())
     }
 
+    /// Makes news known on the leader of the meta group.
+    async fn write(&self, node: &NodeInner, meta: &Arc<Shard>, news: &[News]) -> Result<(), TxnError> {
+        let _one_at_a_time = self.writing.lock().await;
+        let before = self.shapes.load_full();
+        let shapes = with_news(&before, news);
+        write_changes(node, meta, &before, &shapes).await?;
+        self.shapes.store(Arc::new(shapes));
+        Ok(())
+    }
+
     /// Checks that what is known is what is written down; elsewhere than on the leader of the meta group that may come later.
     pub(crate) async fn check(&self, node: &NodeInner) -> Result<(), String> {
-        let _nothing_on_its_way = self.draining.lock().await;
+        let _nothing_on_its_way = self.writing.lock().await;
         let written = node.local_leader(META).map(|meta| read_shapes(&meta.view()));
         let written = written.transpose().map_err(|error| error.to_string())?;
         for (column, shape) in self.shapes.load().iter() {
@@ -256,9 +266,14 @@ impl Paths {
                 NewsWire::Forgotten(table, column) => News::Forgotten(table, column),
             });
         }
-        node.paths.pending.lock().extend(told);
-        Paths::drain(node).await?;
-        Ok(node.shard(META)?.group.applied_index())
+        let node = node.clone();
+        // A task of its own: what is written down must be known here as well, though the asker has given up.
+        let written = tokio::spawn(async move {
+            let meta = node.shard(META)?;
+            node.paths.write(&node, &meta, &told).await?;
+            Ok(meta.group.applied_index())
+        });
+        written.await.unwrap_or(Err(TxnError::Unavailable))
     }
 }
 

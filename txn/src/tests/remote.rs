@@ -546,3 +546,31 @@ async fn a_read_on_its_way_to_a_leader_that_dies_is_answered_by_the_next_one() {
     cluster.network.isolate(2);
     assert_eq!(read.await.unwrap(), Some(1));
 }
+
+/// The node that tells the leader of the meta group about new paths leads it itself before it has an answer.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paths_are_made_known_by_a_node_that_is_elected_meanwhile() {
+    let cluster = Cluster::new().await;
+    let node = cluster.bystander().await.clone();
+    cluster.network.isolate(1);
+    let telling = {
+        let node = node.clone();
+        tokio::spawn(async move {
+            let transaction = node.begin(TransactionOptions::default());
+            let mut shape = storage::Shape::default();
+            shape.learn(storage::Jsonb::parse(r#"{"new": 1}"#).unwrap().view());
+            transaction.register_paths(TABLE, 2, shape).await
+        })
+    };
+    let meta = node.groups().group(consensus::GroupId(u64::from(META))).unwrap();
+    while !telling.is_finished() && !node.leads(META) {
+        // It is refused while the lease of the last leader may stand.
+        let _ = meta.campaign().await;
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let told = tokio::time::timeout(Duration::from_secs(10), telling).await;
+    told.expect("it is told in time").unwrap().unwrap();
+    let path = storage::Path::new(2, [Step::Member("new".into())]);
+    let known = node.begin(TransactionOptions::default()).known_paths(TABLE, 2);
+    assert!(known.covers_at(&path.steps, None));
+}
