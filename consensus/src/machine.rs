@@ -58,6 +58,9 @@ pub trait Machine: Send + Sync + 'static {
     /// It cannot be read: the replica stops.
     fn load(&self, family: &Family) -> Result<(), EngineError>;
 
+    /// The family loaded last is the group's: whoever is told of it now reads that one.
+    fn loaded(&self) {}
+
     /// Applies a command: puts into `batch` what changes in `family`, and returns the reply to its proposer. Must depend
     /// on nothing but these, and leave keys of [`SPACE_CONSENSUS`] alone. A command that cannot be done is a reply.
     ///
@@ -160,6 +163,7 @@ impl StateMachine {
         self.membership = read_membership(&view)?;
         self.machine.load(&family)?;
         self.shared.set_family(family.clone());
+        self.machine.loaded();
         self.shared.set_applied(self.applied);
         self.family = family;
         Ok(())

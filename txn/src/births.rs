@@ -6,11 +6,17 @@
 //! Flushed first, so that no restart applies the Cut again: by then a half may have left this node, and what would be made
 //! anew is a voter that has forgotten its votes. A birth that a crash prevented comes after the next start, when the parent's
 //! family is loaded.
+//!
+//! Invariants
+//!  D6  A half that has left a node is not born there again when the parent comes back and replays its Cut. It would have the rows
+//!      and the members of that day, and two such replicas could elect a second leader.
+//!  D7  A node that learns of the Cut by a snapshot has no halves, and opens empty replicas of them: it may be a voter without
+//!      whom they elect nobody, and the reconciler mends only groups that are led. It closes those that are no members.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use consensus::{Group, GroupId, Members};
+use consensus::{Group, GroupId};
 use tokio::sync::mpsc;
 
 use crate::TxnError;
@@ -44,14 +50,13 @@ pub(crate) fn start(node: &Arc<NodeInner>, mut births: mpsc::UnboundedReceiver<B
     });
 }
 
-async fn open(node: &Arc<NodeInner>, birth: Birth) -> Result<(), TxnError> {
+/// Opens the halves that have not run here yet.
+pub(crate) async fn open(node: &Arc<NodeInner>, birth: Birth) -> Result<(), TxnError> {
     let mut new = Vec::new();
     for half in birth.halves {
         let id = u64::from(half);
-        // One that has run here before and is not open has left.
         if node.replicas.get(half).is_none()
-            && node.engine.has_family(id)?
-            && consensus::is_new_born(&node.engine.family(id)?)?
+            && (!node.engine.has_family(id)? || consensus::is_new_born(&node.engine.family(id)?)?)
         {
             new.push(half);
         }
@@ -62,7 +67,9 @@ async fn open(node: &Arc<NodeInner>, birth: Birth) -> Result<(), TxnError> {
     node.crash_point("split: birth").await;
     settle_parent(node, birth.parent).await?;
     for half in new {
-        let replica = Replicas::open(node, half, Members::Unknown).await?;
+        let Some(replica) = Replicas::open_half(node, half).await? else {
+            continue;
+        };
         tracing::info!(shard = half, parent = birth.parent, "a half of a shard is open");
         let parent = node.groups.group(GroupId(u64::from(birth.parent)));
         // One that votes alone leads already.

@@ -76,6 +76,8 @@ pub(crate) struct Paths {
     meta: OnceLock<Arc<Facts>>,
     /// The count when the shapes were read.
     read_at: AtomicU64,
+    /// One reads them at a time, and the others wait for that: a closed column would refuse what they do not know.
+    reading: Mutex<()>,
 }
 
 impl Paths {
@@ -95,14 +97,23 @@ impl Paths {
     /// seldom, since whoever learns something tells it in batches.
     fn refresh(&self, node: &NodeInner) {
         let Some(meta) = self.meta.get() else { return };
-        let changes = meta.path_changes.load(Ordering::Acquire);
-        if self.read_at.swap(changes, Ordering::AcqRel) == changes || node.local_leader(META).is_some() {
+        let unread = || {
+            let changes = meta.path_changes.load(Ordering::Acquire);
+            (changes != self.read_at.load(Ordering::Acquire)).then_some(changes)
+        };
+        if unread().is_none() {
             return;
         }
-        let Some(replica) = node.replicas.get(META) else { return };
-        if let Err(error) = self.reload(&replica.group.family().newest()) {
+        let _one_at_a_time = self.reading.lock();
+        let (Some(changes), Some(replica)) = (unread(), node.replicas.get(META)) else {
+            return;
+        };
+        if node.local_leader(META).is_none()
+            && let Err(error) = self.reload(&replica.group.family().newest())
+        {
             tracing::warn!(%error, "paths that other nodes have registered are not known here");
         }
+        self.read_at.store(changes, Ordering::Release);
     }
 
     /// The paths of a column.

@@ -83,8 +83,32 @@ impl Replicas {
     /// Opens a replica of a group that others have founded; it waits to be added.
     pub(crate) async fn join(node: &Arc<NodeInner>, id: ShardId) -> Result<(), TxnError> {
         let _one_at_a_time = node.replicas.changing.lock().await;
+        if Self::has_left(node, id)? {
+            Self::delete(node, id).await?;
+        }
+        // First: after a crash between these two it must not look as if it had left.
+        Self::record(node, id, true)?;
         Self::forbid_founding(node, id)?;
         Self::open_one(node, id, Members::Unknown).await.map(drop)
+    }
+
+    /// Opens the replica of a half whose parent is cut here, unless it has been here and left (D6 of [`crate::births`]).
+    pub(crate) async fn open_half(node: &Arc<NodeInner>, id: ShardId) -> Result<Option<Arc<Replica>>, TxnError> {
+        let _one_at_a_time = node.replicas.changing.lock().await;
+        match Self::has_left(node, id)? {
+            true => Self::delete(node, id).await.map(|()| None),
+            false => Self::open_one(node, id, Members::Unknown).await.map(Some),
+        }
+    }
+
+    /// Whether a replica was removed from this node, and not opened again. What is found of it is not what it was.
+    fn has_left(node: &NodeInner, id: ShardId) -> Result<bool, TxnError> {
+        Ok(node.engine.local_get(&joined(id))?.is_some() && !Self::recorded(node)?.contains(&id))
+    }
+
+    /// Deletes the log and the family of a replica, as far as they are there.
+    async fn delete(node: &NodeInner, id: ShardId) -> Result<(), TxnError> {
+        Ok(node.groups.remove_group(GroupId(u64::from(id))).await?)
     }
 
     /// Opens a replica of a new group with these voters; the first of them looks for votes. To be called again until the group
@@ -149,7 +173,7 @@ impl Replicas {
         replicas.open.write().remove(&id);
         // First: if deleting fails, calling again finishes, and a restart does not open what is half there.
         Self::record(node, id, false)?;
-        node.groups.remove_group(GroupId(u64::from(id))).await?;
+        Self::delete(node, id).await?;
         if let Some(shard) = node.leaders.get(id) {
             node.leaders.end(&shard);
         }

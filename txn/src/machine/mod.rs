@@ -282,6 +282,11 @@ impl consensus::Machine for Machine {
         self.reload(family).map_err(stop)
     }
 
+    fn loaded(&self) {
+        // A snapshot brings paths without the entries that made them known.
+        self.facts.path_changes.fetch_add(1, Ordering::AcqRel);
+    }
+
     fn apply(&self, family: &Family, entry: &CommandEntry, batch: &mut Batch) -> Result<Bytes, EngineError> {
         let command = Command::decode(&entry.command).map_err(stop)?;
         let applied = self.apply_command(family, batch, entry.term, command).map_err(stop)?;

@@ -19,6 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub(super) struct Cluster {
     pub(super) network: Arc<LocalTransport>,
     pub(super) nodes: Vec<(Arc<Node>, TempDir)>,
+    log_bytes: usize,
 }
 
 fn description(uuid: u8) -> NodeDescription {
@@ -37,9 +38,15 @@ fn description(uuid: u8) -> NodeDescription {
 impl Cluster {
     /// A directory made by a node that is alone.
     pub(super) async fn alone() -> Cluster {
+        Cluster::with_logs_of(NodeConfig::default().log_bytes).await
+    }
+
+    /// As [`Self::alone`]; who lacks more than twice so many bytes of a log is sent a snapshot.
+    pub(super) async fn with_logs_of(log_bytes: usize) -> Cluster {
         let mut cluster = Cluster {
             network: LocalTransport::new(),
             nodes: Vec::new(),
+            log_bytes,
         };
         cluster.start(1, Members::Alone).await;
         cluster
@@ -56,6 +63,7 @@ impl Cluster {
         };
         let config = NodeConfig {
             cluster: Some(cluster),
+            log_bytes: self.log_bytes,
             ..config(directory.path())
         };
         let node = Node::open(config).await.unwrap();
