@@ -350,10 +350,13 @@ async fn two_phases(
             }
             Task::Draw => {
                 laps = Laps::begin();
-                let Ok(timestamp) = node.draw().await else {
-                    refused = Some(TxnError::Unavailable);
-                    tasks.extend(coordinator.on_cancel());
-                    continue;
+                let timestamp = match node.draw().await {
+                    Ok(timestamp) => timestamp,
+                    Err(error) => {
+                        refused = Some(error);
+                        tasks.extend(coordinator.on_cancel());
+                        continue;
+                    }
                 };
                 laps.lap(META, "draw");
                 for shard in &written[1..] {

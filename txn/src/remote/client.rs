@@ -36,7 +36,7 @@ use crate::{IndexId, Key, LockWait, TableId, TransactionOutcome, TxnError};
 pub(crate) const SERVICE: ServiceId = ServiceId(20);
 
 /// How long a leader is looked for: elections are over by then, or there is no quorum.
-const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// How long a leader may take for what it does at once. It may have to find out first whether it still leads.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long it may take for what is logged or looked for, or may be large: to be asked again would only make it slower.
@@ -88,7 +88,7 @@ impl NodeInner {
     async fn ask_leader(self: &Arc<Self>, shard: ShardId, ask: ShardAsk) -> Result<Answer, TxnError> {
         let timeout = self.answer_timeout(&ask);
         let ask = Ask::Shard(shard, Box::new(ask));
-        let began = Instant::now();
+        let mut began = Instant::now();
         let (mut pause, mut attempt, mut tries) = (PAUSE_MIN, 0, 0);
         while began.elapsed() < PATIENCE {
             let Some(target) = self.whom(shard, tries) else {
@@ -96,13 +96,18 @@ impl NodeInner {
                 tries += 1;
                 continue;
             };
-            let deadline = timeout.map(|timeout| Instant::now() + timeout);
+            let sent = Instant::now();
+            let deadline = timeout.map(|timeout| sent + timeout);
             let asked = tokio::select! {
                 biased;
                 answer = self.ask_once(target, attempt, &ask) => answer,
                 () = self.is_succeeded(shard, target) => Err(TransportError::Unreachable("another node leads by now".into())),
                 () = sleep_until(deadline) => Err(TransportError::Unreachable("it does not answer in time".into())),
             };
+            if timeout.is_none() && sent.elapsed() > PROMPT_TIMEOUT {
+                // It has waited for other transactions, and not for a leader: the search for the next one begins only now.
+                began = Instant::now();
+            }
             match asked {
                 Ok(Answer::NotLeader(leader)) => {
                     let is_news = leader.is_some_and(|leader| leader != target);

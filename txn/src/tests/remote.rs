@@ -528,6 +528,17 @@ async fn going_back_to_a_savepoint_does_not_wait_for_leaders_that_are_out_of_rea
 /// Whoever reads has seen nothing yet.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_on_its_way_to_a_leader_that_dies_is_answered_by_the_next_one() {
+    read_while_the_leader_dies(Duration::ZERO).await;
+}
+
+/// The time for which it had waited counted as time in which no leader was found.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_has_waited_long_for_a_lock_still_looks_for_the_next_leader() {
+    read_while_the_leader_dies(crate::remote::client::PATIENCE).await;
+}
+
+/// A read waits for so long at a leader, which dies then.
+async fn read_while_the_leader_dies(wait: Duration) {
     let cluster = Cluster::new().await;
     let node = cluster.bystander().await.clone();
     put(&node, &[("a", 1)]).await;
@@ -543,6 +554,7 @@ async fn a_read_on_its_way_to_a_leader_that_dies_is_answered_by_the_next_one() {
     while leader.waiter_count() == 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
+    tokio::time::sleep(wait).await;
     cluster.network.isolate(2);
     assert_eq!(read.await.unwrap(), Some(1));
 }
