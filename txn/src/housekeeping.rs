@@ -1,8 +1,11 @@
 //! Housekeeping: the timestamp bound, garbage collection, consolidation of large documents, and checks at rest.
 //!
-//! One task per node, which ends when the node is dropped. Each tick it extends the timestamp lease; every few it computes
+//! A task of each node, which ends when the node is dropped. Each tick it extends the timestamp lease; every few it computes
 //! the safe point (below the oldest snapshot in use, and `retention` back) and proposes what can go to each shard. The
 //! leader looks for garbage and the command names the keys, so that apply costs in proportion to what is removed.
+//!
+//! That task waits for what it proposes, without end on a shard that has lost its quorum. So another one tells leaders that time
+//! passes: the commits of the other shards are recovered meanwhile.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -33,18 +36,25 @@ const COLLECT_KEYS_MAX: usize = 1000;
 /// Keys one round of a full scan looks at.
 const SCAN_KEYS_MAX: usize = 20_000;
 
-/// Starts the node's task.
+/// Waits for the next tick; the node, unless it has stopped.
+async fn next_tick(node: &Weak<NodeInner>) -> Option<Arc<NodeInner>> {
+    tokio::time::sleep(TICK).await;
+    node.upgrade().filter(|node| !node.is_stopping.load(Ordering::Acquire))
+}
+
+/// Starts the node's tasks.
 pub(crate) fn start(node: &Arc<NodeInner>) {
     let node = Arc::downgrade(node);
+    let ticking = node.clone();
+    tokio::spawn(async move {
+        while let Some(node) = next_tick(&ticking).await {
+            node.local_leaders().iter().for_each(|shard| shard.tick());
+        }
+    });
     tokio::spawn(async move {
         let mut newest = 0;
         let mut ticks = 0;
-        loop {
-            tokio::time::sleep(TICK).await;
-            let Some(node) = Weak::upgrade(&node) else { return };
-            if node.is_stopping.load(Ordering::Acquire) {
-                return;
-            }
+        while let Some(node) = next_tick(&node).await {
             // An idle node leaves the disk alone: without draws there is nothing to lease ahead for.
             let drawn = node.timestamps.newest();
             let is_drawing = std::mem::replace(&mut newest, drawn) != drawn;
@@ -55,7 +65,6 @@ pub(crate) fn start(node: &Arc<NodeInner>) {
             {
                 tracing::warn!(%error, "the timestamp bound could not be extended");
             }
-            node.local_leaders().iter().for_each(|shard| shard.tick());
             for shard in &node.local_leaders() {
                 if let Err(error) = fold_long(&node, shard).await {
                     tracing::warn!(shard = shard.id, %error, "long chains stay long");
