@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, PATIENCE};
 use tests::{binary, shim, skip};
 
 /// How soon a node tells what it is: sooner than it could find out that nobody answers it.
@@ -69,20 +69,26 @@ async fn a_node_of_another_cluster_and_one_with_a_wrong_clock() -> Result<()> {
     cluster.finish().await
 }
 
+/// Has one node decommission another, or itself, and waits until that is done.
+fn decommission(cluster: &Cluster, asked: usize, node: usize) -> Result<()> {
+    let http = format!("127.0.0.1:{}", cluster.http_port(asked));
+    let told = Command::new(binary()?)
+        .args(["node", "decommission", &node.to_string(), "--http", &http])
+        .output()?;
+    let said = String::from_utf8_lossy(&told.stdout);
+    ensure!(
+        told.status.success() && said.contains(&format!("node {node} is decommissioned")),
+        "{told:?}"
+    );
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_decommissioned() -> Result<()> {
     let mut cluster = Cluster::alone(&["--shards", "2"]).await?;
     let second = cluster.join(1).await?;
     cluster.settle().await?;
-    let http = format!("127.0.0.1:{}", cluster.http_port(second));
-    let told = Command::new(binary()?)
-        .args(["node", "decommission", &second.to_string(), "--http", &http])
-        .output()?;
-    let said = String::from_utf8_lossy(&told.stdout);
-    ensure!(
-        told.status.success() && said.contains("node 2 is decommissioned"),
-        "{told:?}"
-    );
+    decommission(&cluster, second, second)?;
     // It says so itself as long as it runs, though no other node answers it any more.
     let page = format!("/admin/nodes/{second}");
     while let Ok((200, node)) = tokio::time::timeout(PROMPT, cluster.get(second, &page)).await? {
@@ -95,5 +101,29 @@ async fn a_node_that_was_decommissioned() -> Result<()> {
     let join = cluster.node_address(1);
     cluster.set_options(second, &["--join", &join]);
     says(&cluster.refused(second).await?, "was decommissioned")?;
+    cluster.finish().await
+}
+
+/// Nobody was there to refuse it when it started, and it waited for a leader for ever.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_hears_only_while_it_starts_that_it_was_decommissioned() -> Result<()> {
+    let mut cluster = Cluster::alone(&["--shards", "1"]).await?;
+    let second = cluster.join(1).await?;
+    cluster.settle().await?;
+    cluster.kill(second)?;
+    decommission(&cluster, 1, second)?;
+    cluster.settle().await?;
+    cluster.stop(1).await?;
+    cluster.spawn(second)?;
+    // It has greeted the others when it answers for its replicas.
+    let opened = async {
+        while !matches!(cluster.get(second, "/admin/digests").await, Ok((200, _))) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, opened).await?;
+    cluster.restart(1).await?;
+    cluster.log_says(second, &["was decommissioned"]).await?;
+    cluster.kill(second)?;
     cluster.finish().await
 }

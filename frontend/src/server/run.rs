@@ -12,7 +12,7 @@ use planner::{Checked, SqlState};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
-use txn::network::{self, Network};
+use txn::network::{self, Network, NetworkError};
 use txn::{DeadlockPolicy, Node, NodeConfig};
 
 use super::node_port::NodePort;
@@ -55,7 +55,7 @@ pub async fn run(start: Start) -> Result<()> {
             running.stop().await;
             Ok(())
         }
-        () = running.dismissed() => {
+        () = dismissed(running.network.as_ref()) => {
             // Whoever waits for that at this node's HTTP port still sees it.
             tokio::time::sleep(FAREWELL).await;
             running.stop().await;
@@ -63,8 +63,22 @@ pub async fn run(start: Start) -> Result<()> {
             Ok(())
         }
         // Nothing is flushed: who has heard of a commit finds it in the log, and more cannot be promised.
-        error = node.failed() => bail!("storage failed, the node stops (58030): {error}"),
+        error = failed(&node) => Err(error),
     }
+}
+
+/// Waits until a node has left its cluster for ever.
+async fn dismissed(network: Option<&Network>) {
+    match network {
+        Some(network) => network.dismissed().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Waits until the storage of a node fails; what its operator is told.
+async fn failed(node: &Node) -> anyhow::Error {
+    let error = node.failed().await;
+    anyhow!("storage failed, the node stops (58030): {error}")
 }
 
 /// Opens a data directory that no server uses, recovers it, and checks every invariant that can be checked at rest. Of a node
@@ -156,7 +170,16 @@ impl Running {
             super::log::name_node(node.id());
             // The pages do not keep the node alive.
             let _ = served.set(Arc::downgrade(&node));
-            anyhow::Ok((Services::open(open_planner(&node).await?, registry), network))
+            let planner = tokio::select! {
+                planner = open_planner(&node) => planner?,
+                // In both cases it would wait for the catalog for ever.
+                () = dismissed(network.as_ref()) => {
+                    node.shutdown().await;
+                    bail!(NetworkError::Dismissed(node.id()));
+                }
+                error = failed(&node) => return Err(error),
+            };
+            anyhow::Ok((Services::open(planner, registry), network))
         };
         let (services, network) = tokio::select! {
             opened = Box::pin(opening) => opened?,
@@ -183,14 +206,6 @@ impl Running {
     /// What the node's sessions share.
     pub fn services(&self) -> &Arc<Services> {
         &self.server.services
-    }
-
-    /// Waits until the node has left its cluster for ever.
-    pub async fn dismissed(&self) {
-        match &self.network {
-            Some(network) => network.dismissed().await,
-            None => std::future::pending().await,
-        }
     }
 
     /// Ends all sessions and closes the data directory; everything committed is durable.
