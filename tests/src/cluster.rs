@@ -13,7 +13,8 @@
 //! # }
 //! ```
 //!
-//! A node's log is `node-N.log` in [`Cluster::directory`]. `RUST_LOG` of the test goes to the nodes.
+//! A node's log is `node-N.log` in [`Cluster::directory`]. `RUST_LOG` of the test goes to the nodes. Where `CAMBIUM_KEEP` is
+//! set, a test that fails leaves that directory behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -24,6 +25,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use checkers::replicas::Replicas;
+use parking_lot::Mutex;
 use rand::Rng;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -74,8 +76,10 @@ fn free_port() -> Result<u16> {
 /// # Errors
 /// If none are found.
 pub fn free_ports(count: u16) -> Result<u16> {
+    /// Nobody listens on the ports of a node that has not started yet, or was killed.
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     let mut random = rand::rng();
-    let is_free = |port: u16| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let is_free = |port: u16| GIVEN.lock().insert(port) && std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
     for _ in 0..1000 {
         let first = random.random_range(PORTS);
         if (first..first + count).all(is_free) {
@@ -631,6 +635,10 @@ impl Drop for Cluster {
             for line in &lines[lines.len().saturating_sub(LOG_LINES)..] {
                 eprintln!("{line}");
             }
+        }
+        if std::env::var_os("CAMBIUM_KEEP").is_some() {
+            self.directory.disable_cleanup(true);
+            eprintln!("== logs and data are kept in {}", self.directory().display());
         }
     }
 }

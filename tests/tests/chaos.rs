@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, SHORT_LOG};
@@ -25,6 +24,10 @@ use tests::workload::{self, Endpoints, History, Load};
 const CLIENTS: usize = 12;
 /// Time in which every client succeeds again once all is well.
 const RECOVERY: Duration = Duration::from_secs(30);
+/// How long a node is stopped at most, as it is four times of ten.
+const STOPPED_MAX: Duration = Duration::from_secs(10);
+/// After so many faults in a row every client has to succeed: a hang would be ended by the next kill otherwise, and go unnoticed.
+const FAULTS_IN_A_ROW: u32 = 3;
 /// Time in which a node gets away from the others once all is well.
 const FAREWELL: Duration = Duration::from_secs(180);
 /// From so many shards on none is split any more.
@@ -130,7 +133,7 @@ impl Chaos {
             }
             5..7 => {
                 let node = self.any()?;
-                let lasts = lasts.mul_f64(2.5);
+                let lasts = (lasts * 4).min(STOPPED_MAX);
                 self.note("SIGSTOP", &format!("node {node}, {lasts:?}"));
                 self.cluster.pause(node)?;
                 tokio::time::sleep(lasts).await;
@@ -176,7 +179,7 @@ impl Chaos {
             .is_some_and(|exchange| exchange.has_joined && exchange.leaving == node);
         match self.cluster.restart(node).await {
             // It finds that it has left.
-            Err(_) if is_leaving => self.finish_exchange().await?,
+            Err(_) if is_leaving && self.cluster.ended(node)?.is_some() => self.finish_exchange().await?,
             restarted => restarted?,
         }
         self.lead_clients();
@@ -313,14 +316,17 @@ async fn nothing_acknowledged_is_lost_whatever_happens_to_nodes() -> Result<()> 
     let exchange_count = (lasts.div_duration_f64(EXCHANGE_EVERY) as u32).max(2);
     let mut exchanges: Vec<Duration> = (0..exchange_count).map(|at| lasts * at / exchange_count).collect();
     exchanges.reverse();
-    while began.elapsed() < lasts {
+    for round in (1..).take_while(|_| began.elapsed() < lasts) {
         if chaos.exchange.is_none() && exchanges.pop_if(|at| began.elapsed() >= *at).is_some() {
             chaos.begin_exchange().await?;
         }
         chaos.happen().await?;
         chaos.go_on().await?;
-        let pause = rand::rng().random_range(500..3000);
-        tokio::time::sleep(Duration::from_millis(pause)).await;
+        let pause = tokio::time::sleep(Duration::from_millis(rand::random_range(500..3000)));
+        if round % FAULTS_IN_A_ROW == 0 {
+            everybody_succeeds(&load.history).await?;
+        }
+        pause.await;
     }
     chaos.finish_exchange().await?;
     everybody_succeeds(&load.history).await?;
@@ -334,7 +340,8 @@ async fn nothing_acknowledged_is_lost_whatever_happens_to_nodes() -> Result<()> 
     }
     let tally = tally.context("nobody was asked")?;
     chaos.cluster.compare_replicas().await?;
-    println!("{:?}\n{tally}", chaos.faults);
+    let pause = history.longest_pause(CLIENTS, 0..history.now());
+    println!("{:?}\n{tally}longest pause of a client: {pause:.1?}", chaos.faults);
     for kind in ["transfer", "append", "count", "withdraw", "define"] {
         ensure!(
             tally.committed(kind) > 0,

@@ -3,14 +3,12 @@
 //!
 //! `CAMBIUM_GROWN_MB` is how much is copied into it at most, which takes ten times as much of the disk; without it nothing is run.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use checkers::lists::Outcome;
 use tests::cluster::Cluster;
-use tests::workload::{self, Cargo, Event, History, Load};
+use tests::workload::{self, Cargo, History, Load};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
@@ -47,19 +45,6 @@ async fn await_split(client: Client, history: Arc<History>) -> Result<Split> {
         }
         tokio::time::sleep(LOOK).await;
     }
-}
-
-/// The longest time in which a client got nothing done, of those that touch what is between two moments.
-fn longest_pause(events: &[Event], (from, to): (u64, u64)) -> Duration {
-    let mut last = BTreeMap::new();
-    let committed = events
-        .iter()
-        .filter(|event| event.client < CLIENTS && event.outcome == Outcome::Committed);
-    let pauses = committed.filter_map(|event| {
-        let before = last.insert(event.client, event.ended)?;
-        (event.ended > from && before < to).then_some(event.ended - before)
-    });
-    Duration::from_nanos(pauses.max().unwrap_or_default())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -99,7 +84,6 @@ async fn a_shard_that_has_grown_is_split_under_load() -> Result<()> {
     ensure!(worse.is_empty(), "clients saw {worse:?}");
 
     let seconds = |from: u64, to: u64| Duration::from_nanos(to.saturating_sub(from)).as_secs_f64();
-    let events = history.events();
     println!(
         "{} MB copied in {:.1} s, {repeated_count} transactions of it repeated; the split began after {:.1} s and took {:.1} s",
         rows / ROWS_PER_MB,
@@ -109,8 +93,8 @@ async fn a_shard_that_has_grown_is_split_under_load() -> Result<()> {
     );
     println!(
         "longest pause of a client: {:.2} s before the split, {:.2} s in it",
-        longest_pause(&events, (started, split.began)).as_secs_f64(),
-        longest_pause(&events, (split.began, split.ended)).as_secs_f64(),
+        history.longest_pause(CLIENTS, started..split.began).as_secs_f64(),
+        history.longest_pause(CLIENTS, split.began..split.ended).as_secs_f64(),
     );
 
     let sums = "SELECT count(*), sum((doc->>'number')::bigint)::bigint FROM cargo";

@@ -1,6 +1,7 @@
 //! History: what clients did, when, and what they were told.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -137,6 +138,19 @@ impl History {
     /// All events until now.
     pub fn events(&self) -> Vec<Event> {
         self.events.lock().clone()
+    }
+
+    /// The longest time in which one of the first so many clients got nothing done, of those that touch a span of time.
+    pub fn longest_pause(&self, clients: usize, span: Range<u64>) -> Duration {
+        let (events, mut last) = (self.events.lock(), BTreeMap::new());
+        let committed = events
+            .iter()
+            .filter(|event| event.client < clients && event.outcome == Outcome::Committed);
+        let pauses = committed.filter_map(|event| {
+            let before = last.insert(event.client, event.ended)?;
+            (event.ended > span.start && before < span.end).then_some(event.ended - before)
+        });
+        Duration::from_nanos(pauses.max().unwrap_or_default())
     }
 
     /// How long after a moment each client succeeded again with something it began after it; `None` if it has not.
