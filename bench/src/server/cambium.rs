@@ -7,15 +7,18 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use super::{Server, Shim, Side, free_port, slow_down};
+use super::{Role, Server, Shim, Side, free_port, slow_down};
 
-/// The HTTP port of a node.
-pub(super) struct Pages(u16);
+/// Where a node listens.
+pub(super) struct Ports {
+    pub(super) sql: u16,
+    http: u16,
+}
 
-impl Pages {
+impl Ports {
     /// One of the node's counters; zero if it has not counted yet.
     pub(super) fn counter(&self, name: &str) -> Result<f64> {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.0))?;
+        let mut stream = TcpStream::connect(("127.0.0.1", self.http))?;
         stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
         let mut page = String::new();
         stream.read_to_string(&mut page)?;
@@ -27,45 +30,40 @@ impl Pages {
 }
 
 pub(super) fn start(data: &Path, binary: &Path, shim: Option<&Shim>) -> Result<Server> {
-    let (process, port, pages) = run(&data.join("cambium"), binary, &[], shim)?;
-    Ok(server(port, vec![process], vec![pages]))
+    let (process, ports) = run(&data.join("cambium"), binary, &[], shim)?;
+    Ok(server(process, ports))
 }
 
 pub(super) fn start_replicated(data: &Path, binary: &Path, shards: usize) -> Result<Server> {
     let first = format!("127.0.0.1:{}", free_port()?);
     let founding = ["--node", &first, "--shards", &shards.to_string()];
-    let (process, port, pages) = run(&data.join("node-1"), binary, &founding, None)?;
-    let mut ports = vec![port];
-    let mut cluster = server(port, vec![process], vec![pages]);
+    let (process, ports) = run(&data.join("node-1"), binary, &founding, None)?;
+    let mut cluster = server(process, ports);
     for node in ["node-2", "node-3"] {
         let address = format!("127.0.0.1:{}", free_port()?);
-        let (process, port, pages) = run(&data.join(node), binary, &["--node", &address, "--join", &first], None)?;
-        ports.push(port);
+        let (process, ports) = run(&data.join(node), binary, &["--node", &address, "--join", &first], None)?;
         cluster.processes.push(process);
-        cluster.pages.push(pages);
+        cluster.nodes.push(ports);
     }
     let unsettled = "SELECT (SELECT count(*) FROM cambium.moves) + (SELECT count(*) FROM cambium.shards
         WHERE cardinality(voters) < 3 OR healthy < 3 OR leader IS DISTINCT FROM coalesce(wanted_leader, leader))";
     cluster.wait_for(unsettled, "0")?;
-    let leader: usize = cluster
-        .sql("SELECT leader FROM cambium.shards WHERE shard_id = 1")?
-        .parse()?;
-    cluster.port = ports[leader - 1];
+    cluster.turn_to(Role::Leader)?;
     Ok(cluster)
 }
 
-fn server(port: u16, processes: Vec<Child>, pages: Vec<Pages>) -> Server {
+fn server(process: Child, ports: Ports) -> Server {
     Server {
         side: Side::Cambium,
-        port,
+        port: ports.sql,
         user: "cambium",
-        processes,
-        pages,
+        processes: vec![process],
+        nodes: vec![ports],
     }
 }
 
 /// Starts a node, and waits until it serves.
-fn run(data: &Path, binary: &Path, options: &[&str], shim: Option<&Shim>) -> Result<(Child, u16, Pages)> {
+fn run(data: &Path, binary: &Path, options: &[&str], shim: Option<&Shim>) -> Result<(Child, Ports)> {
     let http = free_port()?;
     let log = data.with_extension("log");
     let mut command = Command::new(binary);
@@ -94,7 +92,8 @@ fn run(data: &Path, binary: &Path, options: &[&str], shim: Option<&Shim>) -> Res
             .nth(1)
             .and_then(|rest| rest.split_whitespace().next());
         if let Some(port) = port {
-            return Ok((process, port.parse()?, Pages(http)));
+            let sql = port.parse()?;
+            return Ok((process, Ports { sql, http }));
         }
     }
     bail!("Cambium did not become ready: {}", std::fs::read_to_string(log)?)

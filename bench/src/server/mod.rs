@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use self::cambium::Pages;
+use self::cambium::Ports;
 
 /// How long a server, or what it waits for, is given.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -24,6 +24,15 @@ pub enum Side {
     Cambium,
 }
 
+/// What a node is in a shard.
+#[derive(Clone, Copy, Debug)]
+pub enum Role {
+    /// It locks and commits by itself.
+    Leader,
+    /// It asks the leader.
+    Follower,
+}
+
 /// A running server, or several of which clients see one.
 pub struct Server {
     /// Which of the two it is.
@@ -33,7 +42,7 @@ pub struct Server {
     /// Superuser, and the name of the database.
     pub user: &'static str,
     processes: Vec<Child>,
-    pages: Vec<Pages>,
+    nodes: Vec<Ports>,
 }
 
 /// Added to the environment of a server: the library that slows flushes down.
@@ -56,15 +65,12 @@ impl Server {
         }
     }
 
-    /// Starts three of one side that replicate: a commit is answered when a second one has it on disk.
+    /// Starts PostgreSQL with two replicas: a commit is answered when a second one has it on disk.
     ///
     /// # Errors
     /// If they do not become ready.
-    pub fn start_replicated(side: Side, data: &Path, binary: &Path) -> Result<Server> {
-        match side {
-            Side::Postgres => postgres::start_replicated(data),
-            Side::Cambium => Self::start_cluster(data, binary, 1),
-        }
+    pub fn start_primary(data: &Path) -> Result<Server> {
+        postgres::start_replicated(data)
     }
 
     /// Starts three nodes of Cambium with so many shards, of which clients use the one that leads the first.
@@ -73,6 +79,21 @@ impl Server {
     /// If they do not become ready.
     pub fn start_cluster(data: &Path, binary: &Path, shards: usize) -> Result<Server> {
         cambium::start_replicated(data, binary, shards)
+    }
+
+    /// From now on clients use a node of Cambium that has this role in the first shard.
+    ///
+    /// # Errors
+    /// If nobody leads it.
+    pub fn turn_to(&mut self, role: Role) -> Result<()> {
+        let leader: usize = self
+            .sql("SELECT leader FROM cambium.shards WHERE shard_id = 1")?
+            .parse()?;
+        self.port = match role {
+            Role::Leader => self.nodes[leader - 1].sql,
+            Role::Follower => self.nodes[leader % self.nodes.len()].sql,
+        };
+        Ok(())
     }
 
     /// Bytes the processes have caused to be written to disk since they started (`write_bytes` of /proc/PID/io).
@@ -90,7 +111,7 @@ impl Server {
     /// # Errors
     /// If a node does not answer.
     pub fn counter(&self, name: &str) -> Result<f64> {
-        self.pages.iter().map(|pages| pages.counter(name)).sum()
+        self.nodes.iter().map(|node| node.counter(name)).sum()
     }
 
     /// All processes with their children, which is as deep as PostgreSQL's tree goes.

@@ -66,7 +66,7 @@ pub(super) fn start(data: &Path, shim: Option<&Shim>) -> Result<Server> {
         port,
         user: "postgres",
         processes: vec![run(account, &directory, port, shim)?],
-        pages: Vec::new(),
+        nodes: Vec::new(),
     };
     server.wait_for("SELECT 1", "1")?;
     Ok(server)

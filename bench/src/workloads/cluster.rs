@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use super::{Pair, Plan, documents, measure};
 use crate::pgbench::{self, Length, Load, Script};
 use crate::report::Report;
-use crate::server::Server;
+use crate::server::{Role, Server};
 
 /// What Cambium counts, and the unit of each for one transaction.
 const COSTS: [(&str, &str); 4] = [
@@ -17,43 +17,64 @@ const COSTS: [(&str, &str); 4] = [
     ("cambium_log_bytes_total", "bytes logged"),
 ];
 /// How many shards a transaction changes.
-const SHARDS: [usize; 4] = [1, 2, 4, 8];
+const SHARDS: [usize; 4] = [1, 2, 4, SHARDS_MAX];
+/// Shards of a cluster that has several.
+const SHARDS_MAX: usize = 8;
 /// Transactions of each of them: one after the other, so that nothing is shared.
 const TRANSACTIONS: u64 = 200;
 /// How long is looked at what nodes say when nobody asks them for anything.
 const IDLE: Duration = Duration::from_secs(2);
 
+/// Compares a cluster as it begins, with one shard: through the node that leads it, and through another one.
+///
 /// # Errors
 /// What a server or pgbench reports.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let pair = Pair::start_replicated(plan)?;
+    let mut pair = Pair::start_replicated(plan, 1)?;
+    each_load(plan, &mut pair, |pair, load, name, least| {
+        pair.cambium.turn_to(Role::Leader)?;
+        compare(plan, pair, load, &format!("three replicas: {name}"), least, report)?;
+        pair.cambium.turn_to(Role::Follower)?;
+        compare(plan, pair, load, "the same through a follower", None, report)
+    })
+}
+
+/// Compares a cluster whose tables are spread over shards that all three nodes lead.
+///
+/// # Errors
+/// What a server or pgbench reports.
+pub fn run_sharded(plan: &Plan, report: &mut Report) -> Result<()> {
+    let mut pair = Pair::start_replicated(plan, SHARDS_MAX)?;
+    each_load(plan, &mut pair, |pair, load, name, _| {
+        compare(plan, pair, load, &format!("{SHARDS_MAX} shards: {name}"), None, report)
+    })
+}
+
+/// Makes the tables of one load after the other, and has it run: with its name, and the ratio that is asked for.
+fn each_load(
+    plan: &Plan,
+    pair: &mut Pair,
+    mut run: impl FnMut(&mut Pair, &Load, &str, Option<f64>) -> Result<()>,
+) -> Result<()> {
     for (scale, least) in [(1, 1.0), (10, 0.5)] {
         pair.both()
             .into_iter()
             .try_for_each(|server| pgbench::initialise(server, scale))?;
         if scale == 1 {
             let load = plan.load(8, "simple", Script::Builtin("select-only"));
-            compare(
-                plan,
-                &pair,
-                &load,
-                "three replicas: select-only, 8 clients",
-                None,
-                report,
-            )?;
+            run(pair, &load, "select-only, 8 clients", None)?;
         }
         let load = plan.load(16, "simple", Script::Builtin("tpcb-like"));
-        let name = format!("three replicas: TPC-B-like, scale {scale}, 16 clients");
-        compare(plan, &pair, &load, &name, Some(least), report)?;
+        run(
+            pair,
+            &load,
+            &format!("TPC-B-like, scale {scale}, 16 clients"),
+            Some(least),
+        )?;
     }
     pair.sql(documents::SHARED_DOCUMENT)?;
     let load = plan.load(16, "simple", Script::Text(documents::SHARED_PATHS.into()));
-    let name = "three replicas: 16 clients, 16 paths of one document";
-    compare(plan, &pair, &load, name, Some(1.0), report)?;
-    drop(pair);
-    let data = super::directory(plan)?;
-    let most = SHARDS[SHARDS.len() - 1];
-    growth(plan, &Server::start_cluster(data.path(), &plan.binary, most)?, report)
+    run(pair, &load, "16 clients, 16 paths of one document", Some(1.0))
 }
 
 /// As [`Pair::compare`], with the messages between nodes.
@@ -78,7 +99,12 @@ fn compare(plan: &Plan, pair: &Pair, load: &Load, name: &str, least: Option<f64>
 }
 
 /// Transactions that change one document on each of so many shards.
-fn growth(plan: &Plan, cluster: &Server, report: &mut Report) -> Result<()> {
+///
+/// # Errors
+/// What a server or pgbench reports.
+pub fn run_costs(plan: &Plan, report: &mut Report) -> Result<()> {
+    let data = super::directory(plan)?;
+    let cluster = &Server::start_cluster(data.path(), &plan.binary, SHARDS_MAX)?;
     let documents = one_on_each_shard(cluster)?;
     let idle = {
         let before = counters(cluster)?;

@@ -65,12 +65,12 @@ impl Pair {
         })
     }
 
-    /// Three processes on each side.
-    fn start_replicated(plan: &Plan) -> Result<Pair> {
+    /// Three processes on each side, Cambium's with so many shards.
+    fn start_replicated(plan: &Plan, shards: usize) -> Result<Pair> {
         let data = directory(plan)?;
         Ok(Pair {
-            postgres: Server::start_replicated(Side::Postgres, data.path(), &plan.binary)?,
-            cambium: Server::start_replicated(Side::Cambium, data.path(), &plan.binary)?,
+            postgres: Server::start_primary(data.path())?,
+            cambium: Server::start_cluster(data.path(), &plan.binary, shards)?,
             _data: data,
         })
     }
@@ -154,7 +154,7 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 7] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 9] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
@@ -162,6 +162,8 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
         ("tpch", tpch::run),
         ("locks", locks::run),
         ("cluster", cluster::run),
+        ("sharded", cluster::run_sharded),
+        ("costs", cluster::run_costs),
     ];
     let mut outcome = Ok(());
     for (name, family) in families {
