@@ -360,11 +360,13 @@ impl Shard {
             self.live.reply(txn, reply);
         }
         unanswered.into_iter().for_each(|txn| self.live.lost(txn));
-        if lost.completed.is_empty() && *error == TxnError::Unavailable {
-            // Leadership ended with nothing on its way: a shutdown, or another leader.
-            tracing::debug!(shard = self.id, "the epoch ends");
-        } else {
-            tracing::warn!(shard = self.id, %error, lost = lost.completed.len(), "a proposal was lost: the epoch ends");
+        match (error, lost.completed.len()) {
+            // Leadership ended: a shutdown, or another leader.
+            (TxnError::Unavailable, 0) => tracing::debug!(shard = self.id, "the epoch ends"),
+            (TxnError::Unavailable, count) => {
+                tracing::info!(shard = self.id, count, "commits are left to the next leader");
+            }
+            (error, lost) => tracing::warn!(shard = self.id, %error, lost, "a proposal was lost: the epoch ends"),
         }
         for waiter in lost.waiters {
             let _ = waiter.send(false);
