@@ -90,7 +90,7 @@ pub enum Anomaly {
 pub fn check(history: &[Transaction], last: &BTreeMap<String, Vec<u64>>) -> Result<(), Anomaly> {
     let writers = writers(history)?;
     let versions = versions(history, last, &writers)?;
-    check_readers(history, &writers)?;
+    check_readers(history, &writers, &versions)?;
     check_lost(history, last)?;
     let mut graph = Graph::new(history.len());
     for (key, order) in &versions {
@@ -196,16 +196,6 @@ fn versions<'a>(
         });
     let mut versions: BTreeMap<&str, &[u64]> = BTreeMap::new();
     for (key, list) in reads.chain(last) {
-        let mut seen = std::collections::BTreeSet::new();
-        for &value in list {
-            let key = key.clone();
-            if !seen.insert(value) {
-                return Err(Anomaly::Doubled { key, value });
-            }
-            if !writers.contains_key(&(key.as_str(), value)) {
-                return Err(Anomaly::Invented { key, value });
-            }
-        }
         let longest = versions.entry(key.as_str()).or_default();
         let (short, long) = if list.len() > longest.len() {
             (*longest, list.as_slice())
@@ -213,6 +203,8 @@ fn versions<'a>(
             (list.as_slice(), *longest)
         };
         if !long.starts_with(short) {
+            check_values(key, list, writers)?;
+            check_values(key, longest, writers)?;
             return Err(Anomaly::TwoOrders {
                 key: key.clone(),
                 one: short.to_vec(),
@@ -221,18 +213,66 @@ fn versions<'a>(
         }
         *longest = long;
     }
+    for (key, order) in &versions {
+        check_values(key, order, writers)?;
+    }
     Ok(versions)
 }
 
+/// Each value of a list was appended by somebody, and is there once.
+fn check_values(key: &str, list: &[u64], writers: &Writers<'_>) -> Result<(), Anomaly> {
+    let mut seen = std::collections::BTreeSet::new();
+    for &value in list {
+        let key = key.to_owned();
+        if !seen.insert(value) {
+            return Err(Anomaly::Doubled { key, value });
+        }
+        if !writers.contains_key(&(key.as_str(), value)) {
+            return Err(Anomaly::Invented { key, value });
+        }
+    }
+    Ok(())
+}
+
+/// For each length from 0 on: how many of the first so many values of a key are all the appends of transactions that were not
+/// aborted. Whoever read that much is looked at only from there on: all values of all reads would take hours after a long run.
+fn sound_lengths(history: &[Transaction], writers: &Writers<'_>, key: &str, order: &[u64]) -> Vec<usize> {
+    let (mut lengths, mut sound) = (vec![0], 0);
+    let mut missing: BTreeMap<usize, usize> = BTreeMap::new();
+    for (at, value) in order.iter().enumerate() {
+        let writer = writers[&(key, *value)];
+        let is_append = |step: &&Step| matches!(step, Step::Append(of, _) if of == key);
+        let count = history[writer].steps.iter().filter(is_append).count();
+        let count = missing.entry(writer).or_insert(count);
+        *count -= 1;
+        if *count == 0 && history[writer].outcome != Outcome::Aborted {
+            missing.remove(&writer);
+        }
+        if missing.is_empty() {
+            sound = at + 1;
+        }
+        lengths.push(sound);
+    }
+    lengths
+}
+
 /// Nobody who committed saw what was aborted, or a part of what one transaction appended to one list.
-fn check_readers(history: &[Transaction], writers: &Writers<'_>) -> Result<(), Anomaly> {
+fn check_readers(
+    history: &[Transaction],
+    writers: &Writers<'_>,
+    versions: &BTreeMap<&str, &[u64]>,
+) -> Result<(), Anomaly> {
+    let sound: BTreeMap<&str, Vec<usize>> = versions
+        .iter()
+        .map(|(key, order)| (*key, sound_lengths(history, writers, key, order)))
+        .collect();
     for (reader, transaction) in history.iter().enumerate() {
         if transaction.outcome != Outcome::Committed {
             continue;
         }
         for step in &transaction.steps {
             let Step::Read(key, list) = step else { continue };
-            for &value in list {
+            for &value in &list[sound[key.as_str()][list.len()]..] {
                 let writer = writers.get(&(key.as_str(), value)).copied().unwrap_or(reader);
                 if history[writer].outcome == Outcome::Aborted {
                     return Err(Anomaly::Aborted {
