@@ -2,7 +2,7 @@
 //!
 //! Both servers are started by the harness on the same file system, with fsync on and default settings. Each workload runs on one and then on
 //! the other, several times over; the table shows the medians and the median of the pairs' ratios, because absolute figures of a shared machine
-//! mean little from one day to the next.
+//! mean little from one day to the next. A ratio below the one that is asked for fails the run.
 
 mod pgbench;
 mod report;
@@ -65,5 +65,5 @@ fn main() -> Result<()> {
     if let Some(path) = options.write {
         std::fs::write(path, table)?;
     }
-    outcome
+    outcome.and(report.check())
 }

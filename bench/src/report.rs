@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use anyhow::{Result, ensure};
+
 /// The rows so far.
 #[derive(Default)]
 pub struct Report {
@@ -53,28 +55,39 @@ impl Report {
         }
         text
     }
+
+    /// Holds each ratio against the one that is asked for.
+    ///
+    /// # Errors
+    /// With the rows that stay below it.
+    pub fn check(&self) -> Result<()> {
+        let missed: Vec<String> = self.rows.iter().filter(|row| !row.is_enough()).map(Row::line).collect();
+        ensure!(missed.is_empty(), "below what is asked for:\n{}", missed.join("\n"));
+        Ok(())
+    }
 }
 
 impl Row {
+    /// The median of the pairs' ratios; above 1 where Cambium is better.
+    fn ratio(&self) -> f64 {
+        let ratios = self.pairs.iter().map(|(postgres, cambium)| match self.more_is_better {
+            true => cambium / postgres,
+            false => postgres / cambium,
+        });
+        median(ratios.collect())
+    }
+
+    fn is_enough(&self) -> bool {
+        self.least.is_none_or(|least| self.ratio() >= least)
+    }
+
     fn line(&self) -> String {
         let postgres = median(self.pairs.iter().map(|pair| pair.0).collect());
         let cambium = median(self.pairs.iter().map(|pair| pair.1).collect());
-        let ratio = median(
-            self.pairs
-                .iter()
-                .map(|(postgres, cambium)| {
-                    if self.more_is_better {
-                        cambium / postgres
-                    } else {
-                        postgres / cambium
-                    }
-                })
-                .collect(),
-        );
         let least = self.least.map_or(String::new(), |least| format!("{least} ×"));
         let (postgres, ratio) = match postgres.is_nan() {
             true => (String::new(), String::new()),
-            false => (short(postgres), format!("{ratio:.2} ×")),
+            false => (short(postgres), format!("{:.2} ×", self.ratio())),
         };
         format!(
             "| {} | {} | {postgres} | {} | {ratio} | {least} |",
@@ -101,5 +114,22 @@ fn short(value: f64) -> String {
         size if size >= 100.0 => format!("{value:.0}"),
         size if size >= 10.0 => format!("{value:.1}"),
         _ => format!("{value:.2}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_median_below_what_is_asked_for_is_an_error() {
+        let mut report = Report::default();
+        report.single("alone", "", 3.0);
+        report.pairs("rate", "/s", vec![(9.0, 1.0), (9.0, 9.0), (9.0, 10.0)], true, Some(1.0));
+        report.check().unwrap();
+
+        report.pairs("written", "bytes", vec![(1.0, 2.0)], false, Some(1.0));
+        let error = report.check().unwrap_err().to_string();
+        assert!(error.contains("written") && !error.contains("rate"), "{error}");
     }
 }

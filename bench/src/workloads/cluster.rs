@@ -2,19 +2,20 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::{Pair, Plan, documents, measure};
 use crate::pgbench::{self, Length, Load, Script};
 use crate::report::Report;
 use crate::server::{Role, Server};
 
-/// What Cambium counts, and the unit of each for one transaction.
-const COSTS: [(&str, &str); 4] = [
-    ("cambium_messages_sent_total", "messages"),
-    ("cambium_message_bytes_sent_total", "bytes sent"),
-    ("cambium_log_flushes_total", "flushes"),
-    ("cambium_log_bytes_total", "bytes logged"),
+const MESSAGES: &str = "cambium_messages_sent_total";
+/// What Cambium counts, its unit, and how much of it a transaction may cost for each shard: about twice what was measured.
+const COSTS: [(&str, &str, f64); 4] = [
+    (MESSAGES, "messages", 32.0),
+    ("cambium_message_bytes_sent_total", "bytes sent", 2200.0),
+    ("cambium_log_flushes_total", "flushes", 9.0),
+    ("cambium_log_bytes_total", "bytes logged", 1600.0),
 ];
 /// How many shards a transaction changes.
 const SHARDS: [usize; 4] = [1, 2, 4, SHARDS_MAX];
@@ -83,9 +84,9 @@ fn compare(plan: &Plan, pair: &Pair, load: &Load, name: &str, least: Option<f64>
     let (mut messages, mut transactions, mut cpu) = (0.0, 0.0, 0.0);
     for _ in 0..plan.rounds {
         let postgres = measure(&pair.postgres, load)?;
-        let before = pair.cambium.counter(COSTS[0].0)?;
+        let before = pair.cambium.counter(MESSAGES)?;
         let cambium = measure(&pair.cambium, load)?;
-        messages += pair.cambium.counter(COSTS[0].0)? - before;
+        messages += pair.cambium.counter(MESSAGES)? - before;
         transactions += cambium.transactions;
         cpu += cambium.cpu * cambium.transactions;
         rates.push((postgres.rate, cambium.rate));
@@ -101,7 +102,7 @@ fn compare(plan: &Plan, pair: &Pair, load: &Load, name: &str, least: Option<f64>
 /// Transactions that change one document on each of so many shards.
 ///
 /// # Errors
-/// What a server or pgbench reports.
+/// What a server or pgbench reports; a cost that is not counted, or too high for the number of shards.
 pub fn run_costs(plan: &Plan, report: &mut Report) -> Result<()> {
     let data = super::directory(plan)?;
     let cluster = &Server::start_cluster(data.path(), &plan.binary, SHARDS_MAX)?;
@@ -128,9 +129,11 @@ pub fn run_costs(plan: &Plan, report: &mut Report) -> Result<()> {
         let (seconds, after) = (began.elapsed().as_secs_f64(), counters(cluster)?);
         let name = format!("a transaction over {shards} shards");
         report.single(&name, "ms", 1000.0 / run.rate);
-        for (at, (_, unit)) in COSTS.iter().enumerate() {
-            let spent = after[at] - before[at] - idle[at] * seconds;
-            report.single(&format!("… {unit}"), "", spent.max(0.0) / TRANSACTIONS as f64);
+        for (at, (_, unit, per_shard_max)) in COSTS.iter().enumerate() {
+            let spent = (after[at] - before[at] - idle[at] * seconds) / TRANSACTIONS as f64;
+            report.single(&format!("… {unit}"), "", spent);
+            let allowed = 1.0..=per_shard_max * shards as f64;
+            ensure!(allowed.contains(&spent), "{name}: {spent:.1} {unit}, not {allowed:?}");
         }
     }
     Ok(())
@@ -138,7 +141,7 @@ pub fn run_costs(plan: &Plan, report: &mut Report) -> Result<()> {
 
 fn counters(cluster: &Server) -> Result<[f64; COSTS.len()]> {
     let mut values = [0.0; COSTS.len()];
-    for (value, (name, _)) in values.iter_mut().zip(COSTS) {
+    for (value, (name, ..)) in values.iter_mut().zip(COSTS) {
         *value = cluster.counter(name)?;
     }
     Ok(values)
