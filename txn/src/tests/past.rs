@@ -11,6 +11,8 @@ use super::*;
 
 /// Any age will do.
 const LONG: Duration = Duration::from_secs(3600);
+/// At so many moments each reader sees the accounts while money moves.
+const MOMENTS: usize = 3;
 
 /// A transaction whose statement reads the past, as soon as the node can.
 async fn past_of(node: &Arc<Node>, not_before: u64) -> Transaction {
@@ -45,10 +47,12 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
     let cluster = Arc::new(Cluster::new().await);
     put(cluster.bystander().await, &NAMES.map(|name| (name, 100))).await;
     let running = Arc::new(AtomicU32::new(3));
+    // The past moves on by the clock, however fast writers are: they go on while a reader has seen too little.
+    let unsatisfied = Arc::new(AtomicU32::new(3));
     let writers = (0..3).map(|at| {
-        let (cluster, running) = (cluster.clone(), running.clone());
+        let (cluster, running, unsatisfied) = (cluster.clone(), running.clone(), unsatisfied.clone());
         tokio::spawn(async move {
-            for round in 0..60 {
+            for round in (0..).take_while(|round| *round < 60 || unsatisfied.load(Ordering::Acquire) > 0) {
                 let pair = (NAMES[(at + round) % 6], NAMES[(at + round * 5 + 1) % 6]);
                 if pair.0 != pair.1 {
                     // Leaders change meanwhile: some fail, whole.
@@ -60,7 +64,7 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
     });
     let writers: Vec<_> = writers.collect();
     let readers = (0..3).map(|at| {
-        let (cluster, running) = (cluster.clone(), running.clone());
+        let (cluster, running, unsatisfied) = (cluster.clone(), running.clone(), unsatisfied.clone());
         tokio::spawn(async move {
             let node = &cluster.nodes[at];
             let (mut newest, mut moments) = (0, BTreeSet::new());
@@ -77,7 +81,9 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
                     assert!(!opened);
                     continue;
                 }
-                moments.insert(at);
+                if moments.insert(at) && moments.len() == MOMENTS {
+                    unsatisfied.fetch_sub(1, Ordering::AcqRel);
+                }
                 assert_eq!(scanned.iter().sum::<i64>(), 600, "at {at}: {scanned:?}");
                 for (name, value) in NAMES.iter().zip(&scanned) {
                     let row = transaction.get(TABLE, &key(name)).await.unwrap();
@@ -85,7 +91,6 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
                 }
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
-            moments.len()
         })
     });
     let readers: Vec<_> = readers.collect();
@@ -94,17 +99,11 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
             cluster.lead(shard, node).await;
         }
     }
-    let ended = async {
-        for writer in writers {
-            writer.await.unwrap();
-        }
-        for reader in readers {
-            assert!(reader.await.unwrap() > 1, "it has seen the accounts at several moments");
-        }
-    };
+    let ended = futures::future::try_join_all(writers.into_iter().chain(readers));
     // A commit whose participant's leader moved to the coordinator's node was waited for for ever.
     let in_time = tokio::time::timeout(Duration::from_secs(120), ended).await;
-    in_time.expect("no commit is forgotten, whoever leads");
+    let ended = in_time.expect("the past moves on, and no commit is forgotten, whoever leads");
+    ended.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
