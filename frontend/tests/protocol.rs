@@ -377,3 +377,34 @@ async fn loopback_without_a_password_is_not_enough_when_scram_is_demanded() {
         .await;
     assert_eq!(client.read().await.unwrap().text(), "28P01");
 }
+
+/// tokio-postgres reads no further than the tag of a COPY: it would take rows for stored whose commit fails after that.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_has_its_tag_only_when_it_is_committed() {
+    let node = Node::start().await;
+    let mut client = node.connect().await;
+    client
+        .query("CREATE TABLE t (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
+        .await;
+    let (sync, flush) = (frame(b'S', b""), frame(b'H', b""));
+    let failing = [flush, extended("SELECT * FROM missing"), sync.clone()].concat();
+    for (rows, next, told) in [
+        ("1\n1\n", &sync, &["E 23505", "Z I"][..]),
+        ("2\n", &sync, &["C COPY 1", "Z I"]),
+        // Without a Sync behind it, it is one transaction with what follows.
+        ("3\n", &failing, &["C COPY 1", "E 42P01", "Z I"]),
+    ] {
+        client
+            .write(&[extended("COPY t FROM STDIN"), sync.clone()].concat())
+            .await;
+        client.until(b'G').await;
+        client
+            .write(&[frame(b'd', rows.as_bytes()), frame(b'c', b"")].concat())
+            .await;
+        // What follows may come in a later packet.
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        client.write(next).await;
+        assert_eq!(client.answer().await, told, "{rows:?}");
+    }
+    assert_eq!(client.query("SELECT id FROM t").await, ["D 2", "C SELECT 1", "Z I"]);
+}

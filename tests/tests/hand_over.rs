@@ -263,3 +263,25 @@ async fn a_commit_on_its_way_is_never_said_to_be_cancelled() -> Result<()> {
     assert_eq!(count, 2);
     held.server.stop()
 }
+
+/// So it is with all sessions of a node that stops: their clients could not just try again after 40003.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_that_is_terminated_answers_its_commit_first() -> Result<()> {
+    let Some(held) = Held::start()? else { return Ok(()) };
+    let operator = held.server.connect().await?;
+    operator.batch_execute("CREATE TABLE t (id int PRIMARY KEY)").await?;
+    let client = held.open("BEGIN", "INSERT INTO t VALUES (1)").await?;
+    let session: i32 = client.query_one("SELECT pg_backend_pid()", &[]).await?.get(0);
+    held.stop_disk()?;
+    let terminate = async {
+        tokio::time::sleep(SILENCE).await;
+        operator.execute("SELECT pg_terminate_backend($1)", &[&session]).await?;
+        tokio::time::sleep(SILENCE).await;
+        held.start_disk()
+    };
+    let (committed, terminated) = tokio::join!(client.batch_execute("COMMIT"), terminate);
+    terminated?;
+    committed?;
+    assert!(client.batch_execute("SELECT pg_sleep(1)").await.is_err());
+    held.server.stop()
+}

@@ -79,6 +79,17 @@ impl Reader {
         }
     }
 
+    /// Waits until the next message has begun to arrive. Cancel safe.
+    ///
+    /// # Errors
+    /// [`Stopped::Lost`] at the end of the stream.
+    pub async fn await_input(&mut self) -> Work<()> {
+        if !self.has_input() {
+            self.fill().await?;
+        }
+        Ok(())
+    }
+
     /// Whether a Sync comes next: then the statement before it may commit at once.
     pub fn sync_is_next(&self) -> bool {
         self.input.first() == Some(&b'S')

@@ -10,7 +10,7 @@ use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 use tokio::time::Instant;
 
-use super::guard::{guard, protect, stopped, timed_out, timeout};
+use super::guard::{guard, protect, receive};
 use super::serve::Connection;
 use super::{Stopped, Work};
 use crate::copy::csv::Forced;
@@ -131,12 +131,7 @@ impl Connection {
     /// The next message of the client, unless the statement must stop.
     async fn copy_frame(&mut self, deadline: Option<Instant>) -> Work<Frame> {
         loop {
-            let frame = tokio::select! {
-                biased;
-                frame = self.reader.frame() => frame?,
-                stop = self.shared.stopped() => return Err(stopped(stop)),
-                () = timeout(deadline) => return Err(Stopped::Error(timed_out())),
-            };
+            let frame = receive(&self.shared, deadline, self.reader.frame()).await?;
             // Flush and Sync mean nothing while data is coming.
             if !matches!(frame.tag, b'H' | b'S') {
                 return Ok(frame);

@@ -10,7 +10,7 @@ use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 
 use super::deliver::{Formats, describe, send_complete, send_rows};
-use super::guard::{guard, protect};
+use super::guard::{guard, protect, receive};
 use super::serve::Connection;
 use super::simple::Attempts;
 use super::{Outbox, Stopped, Work};
@@ -187,11 +187,14 @@ impl Connection {
         if let Source::Bound(statement, _) = &portal.source {
             self.shared.arrive(&statement.statement.text);
         }
-        let is_alone = self.session.block() == Block::Idle && self.reader.sync_is_next();
-        let copy = copy_of(&portal);
-        let executed = match copy {
-            Some(statement) => self.execute_copy(&statement).await?,
-            None => self.attempts_of_portal(&mut portal, row_limit, is_alone).await?,
+        let (executed, is_over) = match copy_of(&portal) {
+            Some(statement) => (self.execute_copy(&statement).await?, self.commit_if_last().await?),
+            None => {
+                let is_alone = self.session.block() == Block::Idle && self.reader.sync_is_next();
+                let executed = self.attempts_of_portal(&mut portal, row_limit, is_alone).await?;
+                let is_over = is_alone && matches!(executed, Executed::Complete(_));
+                (executed, is_over)
+            }
         };
         self.send_notices();
         match &executed {
@@ -203,7 +206,6 @@ impl Connection {
             }
             Executed::Suspended => self.outbox.output.portal_suspended(),
         }
-        let is_over = is_alone && matches!(executed, Executed::Complete(_));
         if !is_over {
             // What it began goes on until Sync.
             self.session.begin_implicit();
@@ -220,6 +222,21 @@ impl Connection {
             return Ok(Executed::Complete(Complete::Empty));
         };
         self.copy(copy, &statement.statement).await.map(Executed::Complete)
+    }
+
+    /// Commits the implicit transaction if Sync follows a COPY, and says whether it did. Some drivers read no further than the tag
+    /// of a COPY, so they would miss an error at Sync. None waits for the tag before it has sent Sync or Flush.
+    async fn commit_if_last(&mut self) -> Work<bool> {
+        if self.session.block().is_explicit() {
+            return Ok(false);
+        }
+        let deadline = self.deadline();
+        receive(&self.shared, deadline, self.reader.await_input()).await?;
+        let is_last = self.reader.sync_is_next();
+        if is_last {
+            self.end_implicit(deadline).await?;
+        }
+        Ok(is_last)
     }
 
     async fn attempts_of_portal(&mut self, portal: &mut Portal, row_limit: usize, is_alone: bool) -> Work<Executed> {

@@ -17,6 +17,8 @@ use crate::session::shared::{Shared, Stop};
 
 /// How long a commit on its way may still take when it is to stop: whether it succeeded is the better answer.
 const COMMIT_GRACE: Duration = Duration::from_millis(100);
+/// The same when the session ends: a node that stops in order should leave no client in doubt.
+const TERMINATE_GRACE: Duration = Duration::from_secs(5);
 /// The same when the client is gone, and nobody waits: others are told of the commit, and advisory locks outlast it.
 const LOST_GRACE: Duration = Duration::from_secs(10);
 
@@ -54,7 +56,8 @@ pub async fn guard<T>(
     let reason = if shared.is_past_return() {
         let grace = match reason {
             Stopped::Lost => LOST_GRACE,
-            Stopped::Error(_) | Stopped::Fatal(_) => COMMIT_GRACE,
+            Stopped::Fatal(_) => TERMINATE_GRACE,
+            Stopped::Error(_) => COMMIT_GRACE,
         };
         if let Ok(result) = tokio::time::timeout(grace, &mut work).await {
             return result;
@@ -76,6 +79,19 @@ pub async fn guard<T>(
     Err(reason)
 }
 
+/// Waits for something that the client sends in the middle of a statement, unless that must stop.
+///
+/// # Errors
+/// What reading raises; 57014 when cancelled or timed out; fatal 57P01 at shutdown.
+pub async fn receive<T>(shared: &Shared, deadline: Option<Instant>, read: impl Future<Output = Work<T>>) -> Work<T> {
+    tokio::select! {
+        biased;
+        read = read => read,
+        stop = shared.stopped() => Err(stopped(stop)),
+        () = timeout(deadline) => Err(Stopped::Error(timed_out())),
+    }
+}
+
 /// Runs work that must not be interrupted: ROLLBACK.
 ///
 /// # Errors
@@ -88,7 +104,7 @@ pub async fn protect<T>(work: impl Future<Output = Work<T>>) -> Work<T> {
 }
 
 /// The error of a request to stop.
-pub fn stopped(stop: Stop) -> Stopped {
+fn stopped(stop: Stop) -> Stopped {
     match stop {
         Stop::Cancel => Stopped::Error(SqlError::new(
             SqlState::QUERY_CANCELED,
@@ -107,7 +123,7 @@ pub fn terminated() -> SqlError {
 }
 
 /// 57014 after statement_timeout.
-pub fn timed_out() -> SqlError {
+fn timed_out() -> SqlError {
     SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")
 }
 
