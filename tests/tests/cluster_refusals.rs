@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use tests::cluster::{Cluster, PATIENCE};
+use tests::wires::{Link, Wires};
 use tests::{binary, shim, skip};
+use tokio_postgres::Client;
+use tokio_postgres::error::SqlState;
 
 /// How soon a node tells what it is: sooner than it could find out that nobody answers it.
 const PROMPT: Duration = Duration::from_secs(2);
@@ -125,5 +128,46 @@ async fn a_node_that_hears_only_while_it_starts_that_it_was_decommissioned() -> 
     cluster.restart(1).await?;
     cluster.log_says(second, &["was decommissioned"]).await?;
     cluster.kill(second)?;
+    cluster.finish().await
+}
+
+/// Inserts rows until the session is ended; how many it was told are committed.
+async fn insert_until_terminated(client: Client) -> Result<i64> {
+    let mut count = 0;
+    loop {
+        match client.batch_execute("INSERT INTO t VALUES (1), (2), (3), (4)").await {
+            Ok(()) => count += 4,
+            Err(error) if error.code().is_none_or(|code| *code == SqlState::ADMIN_SHUTDOWN) => return Ok(count),
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// The others must not shut it out while its commits are on their way.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_is_decommissioned_leaves_no_client_in_doubt() -> Result<()> {
+    let (mut cluster, wires) = (Cluster::empty()?, Wires::default());
+    let (first, second) = (cluster.join_over(&wires).await?, cluster.join_over(&wires).await?);
+    cluster.settle().await?;
+    let client = cluster.connect(first).await?;
+    client.batch_execute("CREATE TABLE t (n int)").await?;
+    wires.set(second, first, Link::Slow(Duration::from_millis(150)));
+    let mut writers = Vec::new();
+    for _ in 0..12 {
+        writers.push(tokio::spawn(insert_until_terminated(cluster.connect(second).await?)));
+        // So that some are in each phase of a commit.
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    decommission(&cluster, first, second)?;
+    let mut told = 0;
+    for writer in writers {
+        told += writer.await??;
+    }
+    cluster.wait(second).await?;
+    let found: i64 = client.query_one("SELECT count(*) FROM t", &[]).await?.get(0);
+    ensure!(
+        told > 0 && found == told,
+        "{found} rows, and clients were told of {told}"
+    );
     cluster.finish().await
 }

@@ -133,7 +133,7 @@ async fn a_cluster_grows_and_shrinks_under_load() -> Result<()> {
     }
     load.endpoints.follow(&cluster, &leaving);
     for node in leaving {
-        cluster.stop(node).await?;
+        cluster.wait(node).await?;
     }
     let shrunk = spread(&cluster).await?;
     let moved_back = shrunk.difference(&grown).count() as f64 / shrunk.len() as f64;

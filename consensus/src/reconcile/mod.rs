@@ -22,6 +22,8 @@
 //!      itself refuses if it knows a newer membership ([`Step::Close`]).
 //!  P5  No more moves than the limits allow, in the cluster and to one node; groups that lack replicas come first.
 //!  P6  Nothing recorded and nothing to do: no steps.
+//!  P7  A decommissioned node stays a learner of the meta group while it serves clients: whoever is no member is shut out, and
+//!      could not learn how their commits ended.
 //!
 //! A node that is down for a moment keeps its replicas and gets nothing; after [`Limits::dead_ms`] what it held is made again
 //! elsewhere, if there are nodes for it. Where there are not, its replicas stay members: dropping them would make the quorum

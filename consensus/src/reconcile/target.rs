@@ -105,12 +105,11 @@ impl Target {
             learners.insert(extra);
         }
         if id == GroupId::META {
-            let takes_part = |state| state != NodeState::Decommissioned;
-            let others = cluster
-                .nodes
-                .iter()
-                .filter(|(_, node)| takes_part(node.state))
-                .map(|(id, _)| *id);
+            let others = cluster.nodes.iter().filter_map(|(id, node)| {
+                // P7
+                let is_parting = node.is_serving && cluster.is_alive(*id) && group.learners.contains(id);
+                (node.state != NodeState::Decommissioned || is_parting).then_some(*id)
+            });
             learners.extend(others.filter(|node| !voters.contains(node)));
         }
         let voter_count = if id == GroupId::META {

@@ -47,6 +47,8 @@ pub struct NodeView {
     pub domain: Option<String>,
     /// For how long it has not been heard of; `None` if it is alive.
     pub down_ms: Option<u64>,
+    /// Whether it serves clients, as it said last.
+    pub is_serving: bool,
 }
 
 impl NodeView {
@@ -57,6 +59,7 @@ impl NodeView {
             weight: WEIGHT,
             domain: None,
             down_ms: None,
+            is_serving: false,
         }
     }
 }

@@ -56,6 +56,7 @@ pub async fn run(start: Start) -> Result<()> {
             Ok(())
         }
         () = dismissed(running.network.as_ref()) => {
+            running.end_sessions().await;
             // Whoever waits for that at this node's HTTP port still sees it.
             tokio::time::sleep(FAREWELL).await;
             running.stop().await;
@@ -190,6 +191,7 @@ impl Running {
             authentication: authentication(start, sql_address),
             tls,
         });
+        server.services.planner.node.set_serving(true);
         let accepting = tokio::spawn(accept(sql, server.clone()));
         is_ready.store(true, Ordering::Release);
         Ok(Running {
@@ -208,14 +210,20 @@ impl Running {
         &self.server.services
     }
 
-    /// Ends all sessions and closes the data directory; everything committed is durable.
-    pub async fn stop(self) {
+    /// Takes no more clients, and ends all sessions.
+    async fn end_sessions(&self) {
         self.is_ready.store(false, Ordering::Release);
         self.accepting.abort();
         let registry = &self.server.services.registry;
         if tokio::time::timeout(DRAIN_TIMEOUT, registry.close()).await.is_err() {
             tracing::warn!(count = registry.count(), "sessions did not end in time");
         }
+        self.server.services.planner.node.set_serving(false);
+    }
+
+    /// Ends all sessions and closes the data directory; everything committed is durable.
+    pub async fn stop(self) {
+        self.end_sessions().await;
         let node = &self.server.services.planner.node;
         node.hand_over().await;
         node.shutdown().await;

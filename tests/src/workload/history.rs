@@ -63,8 +63,8 @@ pub struct Event {
     pub done: Done,
 }
 
-/// Classes of errors after which a client may try again.
-const RETRYABLE: [&str; 6] = ["40", "57P01", "57P03", "08", "55P03", "53300"];
+/// Errors after which a client may try again. Not all of class 40: after 40003 it might do the same twice.
+const RETRYABLE: [&str; 6] = ["40001", "40P01", "57P01", "57P03", "55P03", "53300"];
 
 /// All that clients did.
 pub struct History {
@@ -130,8 +130,7 @@ impl History {
 
     /// Those after which a client cannot just try again. One without a code is a connection that ended: it goes to another node.
     pub fn worse_errors(&self) -> Vec<String> {
-        let is_allowed =
-            |error: &String| code_of(error).is_none_or(|code| RETRYABLE.iter().any(|class| code.starts_with(class)));
+        let is_allowed = |error: &String| code_of(error).is_none_or(|code| RETRYABLE.contains(&code));
         self.errors().into_keys().filter(|error| !is_allowed(error)).collect()
     }
 

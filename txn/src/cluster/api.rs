@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consensus::reconcile::{self, NodeState, Step};
@@ -575,6 +576,11 @@ impl Node {
         while self.registry_index().is_none_or(|applied| applied < leader_has) {
             tokio::time::sleep(RETRY / 10).await;
         }
+    }
+
+    /// Says whether this node serves clients. As long as it does, the others go on answering it after it was decommissioned.
+    pub fn set_serving(&self, is_serving: bool) {
+        self.inner.cluster.is_serving.store(is_serving, Ordering::Release);
     }
 
     /// Whether linearizable reads can be served now: this node gets timestamps, and every shard has a leader with a lease that

@@ -1,7 +1,7 @@
 //! The task on the meta group's leader: asks all nodes how they are, plans, and carries out.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -41,6 +41,8 @@ pub(crate) struct ClusterState {
     pub(super) description: Mutex<Option<NodeDescription>>,
     /// The cluster's uuid, if this node was started with one.
     pub(super) identity: Mutex<Option<[u8; 16]>>,
+    /// Whether this node serves clients.
+    pub(super) is_serving: AtomicBool,
     /// One change of the records at a time.
     pub(super) changing: tokio::sync::Mutex<()>,
     /// What other nodes answered; of use on the meta group's leader.
@@ -217,6 +219,7 @@ impl ClusterState {
                 weight: record.description.weight,
                 domain: record.description.domain.clone(),
                 down_ms: (!is_alive).then_some(silent.as_millis() as u64),
+                is_serving: heard.reports.get(id).is_some_and(|(report, ..)| report.is_serving),
             };
             cluster.nodes.insert(*id, view);
         }

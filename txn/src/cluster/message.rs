@@ -108,6 +108,8 @@ pub(crate) struct Report {
     pub(crate) replicas: Vec<ReplicaReport>,
     /// The oldest snapshot its transactions read at.
     pub(crate) oldest_snapshot: Option<Timestamp>,
+    /// Whether it serves clients.
+    pub(crate) is_serving: bool,
 }
 
 /// How a replica is.

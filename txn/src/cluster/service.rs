@@ -87,6 +87,7 @@ pub(super) fn report(node: &NodeInner) -> Report {
         version: env!("CARGO_PKG_VERSION").into(),
         replicas: node.replicas.all().into_iter().map(of_replica).collect(),
         oldest_snapshot: node.live.oldest_snapshot(),
+        is_serving: node.cluster.is_serving.load(Ordering::Acquire),
     }
 }
 

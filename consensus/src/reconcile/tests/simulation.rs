@@ -248,3 +248,24 @@ fn nobody_who_lags_is_told_to_lead() {
     world.set_state(leader, NodeState::Draining);
     assert_eq!(plan(&world.cluster), [Step::TransferLeader(id, third)]);
 }
+
+#[test]
+fn p7_a_decommissioned_node_is_a_member_while_it_serves_clients() {
+    for dies in [false, true] {
+        let mut world = World::new(1, Limits::default());
+        let node = world.add(None);
+        assert!(world.settle(300));
+        let is_member = |world: &World| world.cluster.groups[&GroupId::META].learners.contains(&node);
+        world.cluster.nodes.get_mut(&node).unwrap().is_serving = true;
+        world.set_state(node, NodeState::Leaving);
+        assert!(world.settle(300));
+        assert_eq!(world.cluster.nodes[&node].state, NodeState::Decommissioned);
+        assert!(is_member(&world));
+        match dies {
+            true => world.crash(node),
+            false => world.cluster.nodes.get_mut(&node).unwrap().is_serving = false,
+        }
+        assert!(world.settle(300));
+        assert!(!is_member(&world));
+    }
+}
