@@ -11,7 +11,8 @@
 //!  K2  What is known is durable: a shape is published when the records of it are applied.
 //!  K3  Learning changes no table's version, and nothing that plans depend on (C8).
 //!  K4  Only documents that were committed are learned; a path that was only locked is known and has no types.
-//!  K5  Where another node leads the meta group, what is known here is what its log says as far as it is applied here.
+//!  K5  Where another node leads the meta group, what is known here is what its log says as far as it is applied here,
+//!      and what this node has registered beyond that.
 //!
 //! Batches make themselves: whatever comes while one batch is on its way to the log is the next one. Paths of whole
 //! documents are registered up to [`DELAY`] after their commit, so that a load of different documents writes few batches;
@@ -76,8 +77,9 @@ pub(crate) struct Paths {
     meta: OnceLock<Arc<Facts>>,
     /// The count when the shapes were read.
     read_at: AtomicU64,
-    /// One reads them at a time, and the others wait for that: a closed column would refuse what they do not know.
-    reading: Mutex<()>,
+    /// What this node has registered and its replica may lack, with the entry by which it has it. Held while the shapes are read,
+    /// and the others wait for that: a closed column would refuse what they do not know.
+    ahead: Mutex<Vec<(u64, Vec<News>)>>,
 }
 
 impl Paths {
@@ -104,16 +106,32 @@ impl Paths {
         if unread().is_none() {
             return;
         }
-        let _one_at_a_time = self.reading.lock();
+        let mut ahead = self.ahead.lock();
         let (Some(changes), Some(replica)) = (unread(), node.replicas.get(META)) else {
             return;
         };
-        if node.local_leader(META).is_none()
-            && let Err(error) = self.reload(&replica.group.family().newest())
-        {
-            tracing::warn!(%error, "paths that other nodes have registered are not known here");
+        ahead.retain(|(index, _)| *index > replica.group.applied_index());
+        if node.local_leader(META).is_none() {
+            match read_shapes(&replica.group.family().newest()) {
+                Ok(read) => {
+                    let shapes = ahead.iter().fold(read, |shapes, (_, news)| with_news(&shapes, news));
+                    self.shapes.store(Arc::new(shapes));
+                }
+                Err(error) => tracing::warn!(%error, "paths that other nodes have registered are not known here"),
+            }
         }
         self.read_at.store(changes, Ordering::Release);
+    }
+
+    /// Knows news from now on that the leader on another node has logged up to an entry (K5).
+    fn know_ahead(&self, node: &NodeInner, index: u64, news: &[News]) {
+        let mut ahead = self.ahead.lock();
+        if node.local_leader(META).is_none() {
+            self.shapes.rcu(|shapes| with_news(shapes, news));
+            let applied = node.replicas.get(META).map(|replica| replica.group.applied_index());
+            ahead.push((index, news.to_vec()));
+            ahead.retain(|(index, _)| Some(*index) > applied);
+        }
     }
 
     /// The paths of a column.
@@ -169,12 +187,9 @@ impl Paths {
         }
         let written = match node.leader(META) {
             ShardRef::Local(meta) => self.write(node, &meta, &news).await,
-            ShardRef::Remote(meta) => tell_leader(&meta, &news).await.map(|()| {
-                // What is applied here meanwhile stays; what of this is applied later says it again.
-                if node.local_leader(META).is_none() {
-                    self.shapes.rcu(|shapes| with_news(shapes, &news));
-                }
-            }),
+            ShardRef::Remote(meta) => tell_leader(&meta, &news)
+                .await
+                .map(|index| self.know_ahead(node, index, &news)),
         };
         if let Err(error) = written {
             // What had been told before stays in front.
@@ -255,8 +270,8 @@ async fn write_changes(node: &NodeInner, meta: &Arc<Shard>, before: &Shapes, sha
 }
 
 /// Has the meta group's leader make known what is new. What it keeps of that (an object may have become a map) is known here
-/// when it is applied; until then this node takes it as it was told.
-async fn tell_leader(meta: &RemoteShard, news: &[News]) -> Result<(), TxnError> {
+/// when it is applied; until then this node takes it as it was told. Returns the entry by which that is so.
+async fn tell_leader(meta: &RemoteShard, news: &[News]) -> Result<u64, TxnError> {
     let wire = |one: &News| match one {
         News::Learned(column, shape) => NewsWire::Learned(*column, shape.changes_from(&Shape::default()).put),
         News::Forgotten(table, column) => NewsWire::Forgotten(*table, *column),

@@ -567,10 +567,10 @@ impl RemoteShard {
         }
     }
 
-    /// Makes paths known (meta group). Repeating it changes nothing.
-    pub(crate) async fn learn(&self, news: Vec<super::message::NewsWire>) -> Result<(), TxnError> {
+    /// Makes paths known (meta group); the entry of its log by which they are. Repeating it changes nothing.
+    pub(crate) async fn learn(&self, news: Vec<super::message::NewsWire>) -> Result<u64, TxnError> {
         match self.ask(ShardAsk::Learn(news)).await? {
-            Answer::Learned(_) => Ok(()),
+            Answer::Learned(index) => Ok(index),
             other => Err(other.unexpected()),
         }
     }

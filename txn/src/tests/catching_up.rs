@@ -1,7 +1,11 @@
 //! A replica that catches up, by a snapshot or by a whole log, comes to what it would have had if it had been there.
 
 use std::future::Future;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use async_trait::async_trait;
+use bytes::Bytes;
+use consensus::{GroupId, NodeId, Request, Response, ServiceId, Transport, TransportError};
 use storage::engine::{Batch, Durability};
 use storage::{Jsonb, Shape};
 
@@ -58,15 +62,58 @@ async fn purge(nodes: &[Arc<Node>], shard: ShardId) {
     }
 }
 
+/// Makes some paths of a column known.
+async fn register(node: &Arc<Node>, column: u16) -> Shape {
+    let mut shape = Shape::default();
+    shape.learn(Jsonb::parse(r#"{"a": {"b": 1}}"#).unwrap().view());
+    let transaction = node.begin(TransactionOptions::default());
+    transaction.register_paths(TABLE, column, shape.clone()).await.unwrap();
+    shape
+}
+
+/// A node's end of the network that can keep the logs from node 3.
+struct Withholding {
+    end: Arc<dyn Transport>,
+    is_on: Arc<AtomicBool>,
+}
+
+#[async_trait]
+impl Transport for Withholding {
+    async fn call(&self, target: NodeId, group: GroupId, request: Request) -> Result<Response, TransportError> {
+        if target == 3 && self.is_on.load(Ordering::Acquire) {
+            return Err(TransportError::Unreachable("withheld".into()));
+        }
+        self.end.call(target, group, request).await
+    }
+
+    async fn ask(&self, target: NodeId, service: ServiceId, body: Bytes) -> Result<Bytes, TransportError> {
+        self.end.ask(target, service, body).await
+    }
+}
+
+/// It reads its replica because of the paths of another node, and does not find its own there yet.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn k5_a_node_that_lags_knows_the_paths_it_has_registered() {
+    let is_withheld = Arc::new(AtomicBool::new(false));
+    let between = |_, end| -> Arc<dyn Transport> {
+        let is_on = is_withheld.clone();
+        Arc::new(Withholding { end, is_on })
+    };
+    let cluster = super::remote::Cluster::over(between).await;
+    let node = cluster.bystander().await;
+    register(&cluster.nodes[0], 1).await;
+    node.catch_up().await;
+    is_withheld.store(true, Ordering::Release);
+    let shape = register(node, 2).await;
+    assert_eq!(node.begin(TransactionOptions::default()).known_paths(TABLE, 2), shape);
+}
+
 /// A closed column refused on such a node what it took on the others.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn k5_paths_that_come_in_a_snapshot_are_known() {
     let mut cluster = Cluster::with_logs_of(SHORT_LOG).await;
     let first = cluster.nodes[0].0.clone();
-    let mut shape = Shape::default();
-    shape.learn(Jsonb::parse(r#"{"a": {"b": 1}}"#).unwrap().view());
-    let transaction = first.begin(TransactionOptions::default());
-    transaction.register_paths(TABLE, 2, shape.clone()).await.unwrap();
+    let shape = register(&first, 2).await;
     purge(&[first], META).await;
     for node in grow(&mut cluster).await {
         assert_eq!(node.begin(TransactionOptions::default()).known_paths(TABLE, 2), shape);
