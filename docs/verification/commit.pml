@@ -11,7 +11,7 @@
  *
  * Seeded faults, each of which must be found: -DFAULT_IMPATIENT (a voter aborts by itself), -DFAULT_LAST_WINS (the last
  * decision stands), -DFAULT_FORGETFUL (the anchor answers questions without logging), -DFAULT_SILENT (voters never
- * ask). Run by txn/tests/spin.rs; docs/verification.md says what was seen.
+ * ask). Run by txn/tests/verification/spin.rs; docs/verification.md says what was seen.
  */
 
 #define PARTICIPANTS 2

@@ -1,12 +1,9 @@
 //! Sessions on different nodes: a client cannot tell which one it is connected to.
 
-mod client;
-mod nodes;
-
 use std::time::{Duration, Instant};
 
-use client::{Client, Message, extended, frame};
-use nodes::Nodes;
+use crate::client::{Client, Message, extended, frame};
+use crate::nodes::Nodes;
 
 /// Longest time until another node's session stops: the promise is 100 ms of an idle machine, and tests run on busy ones.
 const STOP_MAX: Duration = Duration::from_secs(2);

@@ -1,10 +1,8 @@
 //! Bounds of a session: timeouts, cancel at every kind of wait, and input of any size.
 
-mod client;
-
 use std::time::{Duration, Instant};
 
-use client::{Client, Node, frame};
+use crate::client::{Client, Node, frame};
 use tokio::io::AsyncWriteExt;
 
 /// Longest time a cancelled statement may go on here: the promise is 100 ms of an idle machine, and tests run on busy ones.

@@ -1,8 +1,6 @@
 //! The protocol as clients see it, message by message, on a real node.
 
-mod client;
-
-use client::{Client, Node, extended, frame, lines};
+use crate::client::{Client, Node, extended, frame, lines};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[tokio::test(flavor = "multi_thread")]

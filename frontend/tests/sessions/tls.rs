@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test: a panic is how it fails")]
 
-mod client;
-
 use std::path::Path;
 use std::sync::Arc;
 
-use client::{Client, Node};
+use crate::client::{Client, Node};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -17,7 +15,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 fn file(name: &str) -> String {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/tls")
+        .join("tests/sessions/tls")
         .join(name)
         .display()
         .to_string()

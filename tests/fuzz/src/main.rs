@@ -1,5 +1,7 @@
 //! Everything that parses bytes from outside, against bytes that nobody meant: no panic, no stack overflow, no memory
-//! explosion. `CAMBIUM_FUZZ_SECONDS=600 cargo test -p tests --test fuzz` is the long run of each target.
+//! explosion. `CAMBIUM_FUZZ_SECONDS=600 cargo test --workspace --test fuzz` is the long run of each target.
+
+mod mutation;
 
 use std::sync::Arc;
 
@@ -12,8 +14,9 @@ use planner::statement::{Planner, StatementContext};
 use storage::key::{KeyOrder, decode_columns, encode_columns};
 use storage::version::{Version, decode_datum};
 use storage::{Datum, Jsonb};
-use tests::fuzz::{Verdict, run};
 use txn::{Node, NodeConfig, TransactionOptions};
+
+use crate::mutation::{Verdict, run};
 
 fn verdict(is_understood: bool) -> Verdict {
     if is_understood {

@@ -1,13 +1,9 @@
 //! Three real processes: a node with data grows to a cluster, every node serves everything, and one may die.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
-use storage::engine::{Batch, Durability};
-use storage::key::SPACE_INDEX;
-use storage::{Engine, EngineOptions};
+use anyhow::{Result, ensure};
 use tests::cluster::{Cluster, PATIENCE, read_past};
 use tests::wires::{Link, Wires};
 use tokio_postgres::Client;
@@ -205,67 +201,6 @@ async fn the_last_node_answers_who_is_content_with_old_rows() -> Result<()> {
     ensure!(
         number(&later, count).await? == 300,
         "a session sees what it has written"
-    );
-    cluster.finish().await
-}
-
-/// Removes an index entry from the directory of a node that does not run.
-fn lose_entry(data: &Path) -> Result<()> {
-    let engine = Engine::open(data, EngineOptions::default())?;
-    for shard in engine.shards()? {
-        let family = engine.family(shard)?;
-        let mut entries = family.newest().cursor(Some(&[SPACE_INDEX]), Some(&[SPACE_INDEX + 1]))?;
-        entries.seek_to_first();
-        if let Some(entry) = entries.key() {
-            let mut batch = Batch::new();
-            batch.delete(&family, entry);
-            engine.write(batch, Durability::Replayed)?;
-            return Ok(engine.flush(&family)?);
-        }
-    }
-    bail!("no shard has an index entry")
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_nodes_directory_is_checked_by_itself() -> Result<()> {
-    let mut cluster = Cluster::start(3).await?;
-    let client = cluster.connect(1).await?;
-    for statement in [
-        "CREATE TABLE item (id int PRIMARY KEY, name text NOT NULL UNIQUE, size int NOT NULL)",
-        "CREATE INDEX ON item (size)",
-        "INSERT INTO item SELECT i, 'item ' || i, i % 10 FROM generate_series(1, 300) AS g(i)",
-        "UPDATE item SET size = 11 WHERE id % 3 = 0",
-    ] {
-        run(&client, statement).await?;
-    }
-    // What was committed just before a node stops is not compared.
-    for node in 1..=3 {
-        let client = cluster.connect(node).await?;
-        client.batch_execute("SET cambium.read_staleness = '1h'").await?;
-        let until_complete = async {
-            loop {
-                let changed = number(&client, "SELECT count(*) FROM item WHERE size = 11").await?;
-                let moment = client.query_one("SHOW cambium.read_timestamp", &[]).await?;
-                if changed == 100 && !moment.get::<_, String>(0).is_empty() {
-                    return anyhow::Ok(());
-                }
-            }
-        };
-        tokio::time::timeout(PATIENCE, until_complete).await??;
-    }
-    cluster.stop_all().await?;
-    for node in 1..=3 {
-        let said = tests::check(&cluster.data(node))?;
-        ensure!(
-            said.contains("300 rows, 600 index entries") && !said.contains("not compared"),
-            "{said}"
-        );
-    }
-    lose_entry(&cluster.data(2))?;
-    let found = tests::check(&cluster.data(2)).map_err(|error| error.to_string());
-    ensure!(
-        matches!(&found, Err(error) if error.contains("entries where its rows have")),
-        "{found:?}"
     );
     cluster.finish().await
 }

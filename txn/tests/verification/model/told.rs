@@ -1,7 +1,7 @@
 //! Told: explores what a variable says, so that a question about the protocol costs no new test.
 //!
 //! ```text
-//! CAMBIUM_MODEL='transfers crashes=1 changes=1' cargo test -p txn --test model -- told --ignored --nocapture
+//! CAMBIUM_MODEL='transfers crashes=1 changes=1' cargo test -p txn --test verification -- told --ignored --nocapture
 //! ```
 //!
 //! First a scenario; then, in any order, faults with their number, `only=0,2` (some of its transactions), `whole` or `some`

@@ -6,7 +6,7 @@ mod net;
 
 use net::{Marking, Net};
 
-const TEXT: &str = include_str!("../../../docs/verification/commit.net");
+const TEXT: &str = include_str!("../../../../docs/verification/commit.net");
 
 fn commit() -> Net {
     Net::parse(TEXT).expect("the net reads")

@@ -1,0 +1,10 @@
+//! Clusters of server processes: membership, administration, replication and distributed queries.
+
+mod admin;
+mod certificates;
+mod minority;
+mod refusals;
+mod replicas;
+mod script;
+mod stages;
+mod three_nodes;

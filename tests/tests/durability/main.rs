@@ -1,0 +1,9 @@
+//! Stored data across starts, crashes, shard splits and failing devices.
+
+mod costs;
+mod crash;
+mod datasets;
+mod devices;
+mod large;
+mod split;
+mod start;

@@ -1,0 +1,11 @@
+//! Concurrent transactions on one server: isolation levels, locks and foreign keys, with PostgreSQL 15 for comparison.
+
+mod additions;
+mod anomalies;
+mod foreign_keys;
+mod hand_over;
+mod lock_memory;
+mod lock_rules;
+mod newest_rows;
+mod path_locks;
+mod serializable;
