@@ -14,7 +14,7 @@ use txn::transaction::{EntryStream, RowStream};
 use txn::{AtRest, KeyRange, Node, Transaction, TransactionOptions};
 
 use crate::catalog::registry::{self, REGISTRY};
-use crate::catalog::{Catalog, Index, Relation, RelationKind};
+use crate::catalog::{Catalog, Column, Index, Relation, RelationKind};
 use crate::eval::EvalContext;
 use crate::eval::session::FixedSession;
 use crate::modify::index;
@@ -169,6 +169,13 @@ async fn check_table(source: &Source<'_>, program: &TableProgram, checked: &mut 
                 return Err(broken(format!(
                     "a row of table \"{}\" is not under its key",
                     table.name
+                )));
+            }
+            let is_violated = |(at, column): &(u16, &Column)| column.not_null && row[usize::from(*at)].is_null();
+            if let Some((_, column)) = table.live_columns().find(is_violated) {
+                return Err(broken(format!(
+                    "a row of table \"{}\" has NULL in column \"{}\", which is NOT NULL",
+                    table.name, column.name
                 )));
             }
             for (entries, index) in expected.iter_mut().zip(&program.indexes) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::types::NodeId;
 
 /// Version of frames, hello and Raft's requests; nodes of different versions refuse each other.
-pub const PROTOCOL: u32 = 10;
+pub const PROTOCOL: u32 = 11;
 
 /// How far clocks may be apart. Timestamps stay in order whatever clocks do; but after a change of the meta leader they
 /// could run ahead of real time by as much, and staleness and expiry are measured in them.

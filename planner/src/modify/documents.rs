@@ -72,7 +72,7 @@ impl Writer<'_> {
             let column = operation.path.column;
             let value = match &operation.action {
                 Action::Set { value, .. } | Action::Insert(value) | Action::SetColumn(Datum::Jsonb(value)) => value,
-                Action::SetColumn(_) | Action::Remove | Action::Add(_) => continue,
+                Action::SetColumn(_) | Action::Remove | Action::Add(_) | Action::Backfill(_) => continue,
             };
             if let Some(document) = program.documents.iter().find(|document| document.column == column) {
                 self.learn(program, *document, &operation.path.steps, value)?;

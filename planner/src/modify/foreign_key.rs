@@ -194,6 +194,8 @@ struct Child {
     columns: Vec<u16>,
     key: Key,
     row: Row,
+    /// Number of its columns that are stored.
+    stored_width: usize,
 }
 
 fn pick(row: &[Datum], columns: &[u16]) -> Vec<Datum> {
@@ -509,12 +511,13 @@ impl Writer<'_> {
         }
         let mut children = Vec::new();
         for (program, columns) in places {
-            for (key, row) in self.find_children(&program, &columns, values, lock).await? {
+            for (key, row, stored_width) in self.find_children(&program, &columns, values, lock).await? {
                 children.push(Child {
                     program: program.clone(),
                     columns: columns.clone(),
                     key,
                     row,
+                    stored_width,
                 });
             }
         }
@@ -572,14 +575,15 @@ impl Writer<'_> {
         })
     }
 
-    /// Child rows with these values: kept where they are (S on their identity), or locked as a whole.
+    /// Child rows with these values: kept where they are (S on their identity), or locked as a whole. Each comes with the
+    /// number of its columns that are stored.
     pub(super) async fn find_children(
         &mut self,
         program: &Arc<TableProgram>,
         columns: &[u16],
         values: &[Datum],
         mode: Mode,
-    ) -> SqlResult<Vec<(Key, Row)>> {
+    ) -> SqlResult<Vec<(Key, Row, usize)>> {
         let table = program.table.id;
         let candidates = self.child_candidates(program, columns, values).await?;
         let mut children = Vec::new();
@@ -593,9 +597,9 @@ impl Writer<'_> {
             let Some(mut row) = self.context.transaction.read_newest(table, &key).await? else {
                 continue;
             };
-            program.complete(&mut row);
+            let stored_width = program.complete(&mut row);
             if pick(&row, columns) == values {
-                children.push((key, row));
+                children.push((key, row, stored_width));
             }
         }
         Ok(children)
@@ -667,6 +671,7 @@ impl Writer<'_> {
             columns,
             key,
             row,
+            stored_width,
         } = &child;
         let mut changed = row.clone();
         match (action, new) {
@@ -714,6 +719,7 @@ impl Writer<'_> {
                 paths: &paths,
                 additions: &[],
                 old: row,
+                stored_width: *stored_width,
                 new: changed,
             },
         )

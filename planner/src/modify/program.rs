@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use storage::{Datum, Path};
+use storage::{Action, Datum, Path, PathOp};
 
 use crate::bind::Purpose;
 use crate::bound::{ColumnId, Expr};
@@ -134,16 +134,32 @@ impl TableProgram {
         Ok(program)
     }
 
-    /// Completes a stored row: columns added since it was written get their missing values.
-    pub fn complete(&self, row: &mut Vec<Datum>) {
+    /// Completes a stored row: columns added since it was written get their missing values. Returns the number of
+    /// columns that were stored.
+    pub fn complete(&self, row: &mut Vec<Datum>) -> usize {
         let stored = row.len();
         if stored >= self.table.columns.len() {
-            return;
+            return stored;
         }
         row.resize(self.table.columns.len(), Datum::Null);
         for (at, value) in self.missing.iter().filter(|(at, _)| *at as usize >= stored) {
             row[*at as usize] = value.clone();
         }
+        stored
+    }
+
+    /// Puts in front of a delta the missing values that it would otherwise replace by NULL, when it extends a row that is
+    /// stored with `stored_width` columns.
+    pub(super) fn backfill(&self, stored_width: usize, operations: &mut Vec<PathOp>) {
+        let Some(last) = operations.iter().map(|operation| operation.path.column).max() else {
+            return;
+        };
+        let extended = self.missing.iter().filter(|(at, _)| usize::from(*at) >= stored_width && *at <= last);
+        let backfills = extended.map(|(at, value)| PathOp {
+            path: Path::column(*at),
+            action: Action::Backfill(value.clone()),
+        });
+        operations.splice(0..0, backfills);
     }
 
     /// Computes the generated columns of a row.

@@ -774,6 +774,7 @@ impl<'a> Runner<'a> {
         let LockedTarget {
             key,
             row: old,
+            stored_width,
             additions,
             ..
         } = locked;
@@ -816,6 +817,7 @@ impl<'a> Runner<'a> {
                     paths: &paths,
                     additions: &additions,
                     old: &old,
+                    stored_width,
                     new: new.clone(),
                 },
             )

@@ -50,6 +50,8 @@ pub(super) struct LockedTarget {
     pub key: Key,
     /// The newest row.
     pub row: Row,
+    /// Number of its columns that are stored.
+    pub stored_width: usize,
     /// Whether it changed since the statement's snapshot.
     pub changed: bool,
     /// Assignments (by their place among those derived) that are made as additions, under A.
@@ -252,8 +254,9 @@ impl Runner<'_> {
             let adding = adding.map(|(path, increment)| add_lock(table, key, path, increment));
             adding.chain(plain).collect()
         };
+        let mut stored_width = 0;
         let mut suits = |row: &mut Row| {
-            program.complete(row);
+            stored_width = program.complete(row);
             let fits = |(at, _): &(usize, AddIncrement)| addition_of(derived, *at).is_some_and(|found| found.fits(row));
             whole || (additions.iter().all(fits) && resolve_all(derived, Some(row), &additions) == written)
         };
@@ -272,6 +275,7 @@ impl Runner<'_> {
             Some(LockedTarget {
                 key: key.clone(),
                 row: locked.row?,
+                stored_width,
                 changed: locked.changed,
                 additions,
             })
@@ -331,7 +335,7 @@ impl Runner<'_> {
                 row
             })
         };
-        let (mut changed, mut put_at) = (false, 0);
+        let (mut changed, mut put_at, mut stored_width) = (false, 0, 0);
         loop {
             let mut requests: Vec<LockRequest> = Vec::new();
             if whole || moves {
@@ -384,7 +388,7 @@ impl Runner<'_> {
                 let moved = locked.moved.map(|(key, at)| Place::Moved { key, at });
                 return Ok(moved.unwrap_or(Place::Gone));
             };
-            self.program.complete(&mut row);
+            stored_width = self.program.complete(&mut row);
             changed |= locked.changed;
             put_at = locked.put_at;
             seen = Some(row);
@@ -400,6 +404,7 @@ impl Runner<'_> {
             target: LockedTarget {
                 key: key.clone(),
                 row,
+                stored_width,
                 changed,
                 additions,
             },

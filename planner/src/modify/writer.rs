@@ -48,6 +48,8 @@ pub struct Change<'a> {
     pub additions: &'a [(Path, AddIncrement)],
     /// The row before.
     pub old: &'a Row,
+    /// Number of columns of `old` that are stored; the others were added to the table since.
+    pub stored_width: usize,
     /// The row after, generated columns included.
     pub new: Row,
 }
@@ -489,6 +491,7 @@ impl<'a> Writer<'a> {
             paths,
             additions,
             old,
+            stored_width,
             new,
         } = change;
         let new_key = if program.primary_key.is_empty() {
@@ -580,6 +583,7 @@ impl<'a> Writer<'a> {
                 path: path.clone(),
                 action: Action::Add(increment.by.clone()),
             }));
+            program.backfill(stored_width, &mut operations);
             if !operations.is_empty() {
                 self.context
                     .transaction

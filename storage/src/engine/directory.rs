@@ -10,7 +10,7 @@ use std::time::Instant;
 use super::EngineError;
 
 /// Format this version writes, and the newest it reads.
-const FORMAT_VERSION: u32 = 5;
+const FORMAT_VERSION: u32 = 6;
 /// First word of `VERSION`, so that the file explains itself.
 const FORMAT_NAME: &str = "cambium";
 

@@ -158,7 +158,8 @@ fn add_paths(version: &Bytes, asked: Asked, paths: &mut Vec<Path>) -> Result<boo
     if !is_whole {
         let operations = encoded::decode_delta(version)?;
         let is_asked = |operation: &&PathOp| asked == Asked::All || !matches!(operation.action, Action::Add(_));
-        paths.extend(operations.iter().filter(is_asked).map(PathOp::footprint));
+        let visible = operations.iter().filter(|operation| operation.is_visible());
+        paths.extend(visible.filter(is_asked).map(PathOp::footprint));
     }
     Ok(!is_whole)
 }

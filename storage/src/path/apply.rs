@@ -59,8 +59,15 @@ fn gather<'a>(
     let mut inside: Vec<(u16, Vec<&PathOp>)> = Vec::new();
     for operation in operations {
         let Path { column, steps } = &operation.path;
-        if row.len() <= usize::from(*column) {
+        let is_absent = row.len() <= usize::from(*column);
+        if is_absent {
             row.resize(usize::from(*column) + 1, Datum::Null);
+        }
+        if let Action::Backfill(value) = &operation.action {
+            if is_absent {
+                row[usize::from(*column)] = value.clone();
+            }
+            continue;
         }
         if steps.is_empty() && !matches!(operation.action, Action::Insert(_)) {
             let pending = inside
@@ -89,8 +96,8 @@ fn replace_column(slot: &mut Datum, action: &Action) {
         Action::SetColumn(value) => *slot = value.clone(),
         Action::Set { value, .. } => *slot = Datum::Jsonb(value.clone()),
         Action::Remove => *slot = Datum::Null,
-        // There is no array to insert into; and additions are the caller's.
-        Action::Insert(_) | Action::Add(_) => {}
+        // There is no array to insert into; additions and backfills are the caller's.
+        Action::Insert(_) | Action::Add(_) | Action::Backfill(_) => {}
     }
 }
 
@@ -149,7 +156,7 @@ fn lay_over<'a>(document: &'a Jsonb, operations: &[&'a PathOp]) -> StorageResult
             Action::Insert(value) => overlay.insert(steps, value.view()),
             Action::Add(by) => overlay.add(steps, by)?,
             // It has no steps by construction; with steps it names no place.
-            Action::SetColumn(_) => {}
+            Action::SetColumn(_) | Action::Backfill(_) => {}
         }
     }
     Ok(overlay)

@@ -16,6 +16,7 @@ const ACTION_SET_CREATING_PARENTS: u8 = 3;
 const ACTION_REMOVE: u8 = 4;
 const ACTION_INSERT: u8 = 5;
 const ACTION_ADD: u8 = 6;
+const ACTION_BACKFILL: u8 = 7;
 
 /// Appends operations.
 pub fn encode_operations(out: &mut Vec<u8>, operations: &[PathOp]) {
@@ -45,6 +46,10 @@ pub fn encode_operations(out: &mut Vec<u8>, operations: &[PathOp]) {
             Action::Add(by) => {
                 encode_datum(&mut argument, &Datum::Numeric(by.clone()));
                 ACTION_ADD
+            }
+            Action::Backfill(value) => {
+                encode_datum(&mut argument, value);
+                ACTION_BACKFILL
             }
         };
         out.push(action);
@@ -112,6 +117,7 @@ fn read_action(action: u8, argument: &Bytes) -> StorageResult<Option<Action>> {
         }),
         (ACTION_INSERT, Datum::Jsonb(value)) => Some(Action::Insert(value)),
         (ACTION_ADD, Datum::Numeric(by)) => Some(Action::Add(by)),
+        (ACTION_BACKFILL, value) => Some(Action::Backfill(value)),
         _ => None,
     })
 }

@@ -81,6 +81,10 @@ pub enum Action {
     Insert(Jsonb),
     /// Adds to the number at the path (a jsonb number, or the whole column of an exact numeric type).
     Add(Numeric),
+    /// Stores the value that readers assume for a column added after the row was written; a no-op if the row has the column.
+    /// It changes nothing a reader sees, so it needs no lock and conflicts with nothing. A writer puts one first for every such
+    /// column up to the last it changes: its other operations then never extend the row with NULL in place of a default.
+    Backfill(Datum),
 }
 
 impl Step {
@@ -195,8 +199,15 @@ impl PathOp {
             Action::Set {
                 create_parents: true, ..
             } => Path::column(self.path.column),
-            Action::Remove | Action::SetColumn(_) | Action::Set { .. } | Action::Add(_) => self.path.clone(),
+            Action::Remove | Action::SetColumn(_) | Action::Set { .. } | Action::Add(_) | Action::Backfill(_) => {
+                self.path.clone()
+            }
         }
+    }
+
+    /// Whether a reader can tell that the operation was applied.
+    pub fn is_visible(&self) -> bool {
+        !matches!(self.action, Action::Backfill(_))
     }
 
     /// Whether the order of two operations never matters (P1).

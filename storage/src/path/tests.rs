@@ -37,6 +37,20 @@ fn set(at: &str, value: &str) -> PathOp {
 }
 
 #[test]
+fn a_backfill_sets_only_a_column_that_the_row_lacks() {
+    let backfill = |column, value| PathOp {
+        path: Path::column(column),
+        action: Action::Backfill(Datum::Int4(value)),
+    };
+    let mut row = vec![Datum::Int4(1), Datum::Null];
+    let operations = [backfill(1, 7), backfill(3, 8), backfill(3, 9)];
+    let mut encoded = Vec::new();
+    encode_operations(&mut encoded, &operations);
+    apply_all(&mut row, &decode_operations(&encoded.into()).unwrap()).unwrap();
+    assert_eq!(row, [Datum::Int4(1), Datum::Null, Datum::Null, Datum::Int4(8)]);
+}
+
+#[test]
 fn each_operation_changes_its_path_only() {
     let document = r#"{"a": {"b": 1}, "list": [10, 20], "3": "x"}"#;
     for (operation, expected) in [

@@ -1,5 +1,6 @@
 //! Concurrent transactions on one server: isolation levels, locks and foreign keys, with PostgreSQL 15 for comparison.
 
+mod added_columns;
 mod additions;
 mod anomalies;
 mod foreign_keys;

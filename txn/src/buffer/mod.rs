@@ -101,12 +101,14 @@ impl Stored {
 /// Bytes an operation takes, roughly.
 fn operation_size(operation: &PathOp) -> usize {
     let argument = match &operation.action {
-        Action::SetColumn(Datum::Jsonb(value)) | Action::Set { value, .. } | Action::Insert(value) => {
-            value.as_bytes().len()
-        }
-        Action::SetColumn(Datum::Text(text) | Datum::Json(text)) => text.len(),
-        Action::SetColumn(Datum::Bytea(bytes)) => bytes.len(),
-        Action::SetColumn(_) | Action::Remove | Action::Add(_) => 32,
+        Action::Set { value, .. } | Action::Insert(value) => value.as_bytes().len(),
+        Action::SetColumn(value) | Action::Backfill(value) => match value {
+            Datum::Jsonb(value) => value.as_bytes().len(),
+            Datum::Text(text) | Datum::Json(text) => text.len(),
+            Datum::Bytea(bytes) => bytes.len(),
+            _ => 32,
+        },
+        Action::Remove | Action::Add(_) => 32,
     };
     argument + 32 * (1 + operation.path.steps.len())
 }
@@ -602,7 +604,7 @@ fn open_additions(writes: &[Buffered<Stored>]) -> Vec<Path> {
         match &write.write {
             Stored::Put(_) | Stored::Delete | Stored::Move(_) => open.clear(),
             Stored::Change(operations) => {
-                for operation in operations {
+                for operation in operations.iter().filter(|operation| operation.is_visible()) {
                     open.retain(|path| !operation.path.covers(path));
                     if is_addition(operation) {
                         open.push(operation.path.clone());
