@@ -151,9 +151,11 @@ impl ReadLocks {
         Ok(granted)
     }
 
-    /// A class mode that meets itself where the statement goes on to write what it reads.
+    /// SIX where the statement goes on to write what it reads, so that two such statements queue instead of deadlocking.
+    /// NOWAIT and SKIP LOCKED take S: they must not queue behind a scan that has only locked rows.
     fn predicate_mode(&self, path: Option<&Path>) -> Mode {
-        let writes = match self.target.as_ref().map(|target| &target.wants) {
+        let waiting = self.target.as_ref().filter(|target| target.wait == self.wait);
+        let writes = match waiting.map(|target| &target.wants) {
             None => false,
             Some(Wants::Part(_, mode)) => *mode == Mode::Exclusive,
             Some(Wants::Paths(paths)) => path.is_some_and(|path| paths.iter().any(|written| written.overlaps(path))),

@@ -112,3 +112,32 @@ async fn inserts_never_skew() -> Result<()> {
     )
     .await
 }
+
+#[tokio::test]
+async fn scans_that_change_what_they_find_queue_instead_of_deadlocking() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let watcher = server.connect().await?;
+    watcher.batch_execute("CREATE TABLE t (id int PRIMARY KEY, state text)").await?;
+    let update = "UPDATE t SET state = 'done' WHERE state = 'new' RETURNING id";
+    let delete = "DELETE FROM t WHERE state = 'new' RETURNING id";
+    for (first, second) in [(update, update), (update, delete), (delete, update)] {
+        watcher.batch_execute("TRUNCATE t; INSERT INTO t VALUES (1, 'new')").await?;
+        let steps = [
+            (0, "BEGIN ISOLATION LEVEL SERIALIZABLE"),
+            (1, "BEGIN ISOLATION LEVEL SERIALIZABLE"),
+            (0, "SELECT id FROM t WHERE state = 'new' FOR UPDATE"),
+            (1, second),
+            (0, first),
+            (0, "COMMIT"),
+            (1, "COMMIT"),
+        ];
+        let steps = steps.map(|(session, sql)| (session, sql.to_owned()));
+        let clients = vec![server.connect().await?, server.connect().await?];
+        let steps = tests::interleaving::run(clients, &watcher, &steps).await?;
+        assert!(steps.iter().all(|step| step.error.is_none()), "{steps:?}");
+        assert!(steps[3].has_waited && steps[3].rows.is_empty(), "{steps:?}");
+        assert_eq!(steps[4].rows, ["1"]);
+    }
+    Ok(())
+}

@@ -192,7 +192,9 @@ pub(super) fn wanted(request: &LockRequest) -> Option<ModeSet> {
     let at_table = matches!(request.name, LockName::Table(_));
     let is_class = matches!(request.name, LockName::PathClass { .. });
     // A class is a promise about rows to come; writing one whole would have to be seen by readers of single rows.
-    let modes = ModeSet::of(request.mode, at_table).filter(|modes| !is_class || !modes.writes())?;
+    // SIX only reads it, and queues behind other scans that go on to write what they find.
+    let is_allowed = |modes: &ModeSet| !is_class || !modes.writes() || *modes == ModeSet::S | ModeSet::IX;
+    let modes = ModeSet::of(request.mode, at_table).filter(is_allowed)?;
     let is_path = matches!(
         &request.name,
         LockName::Row {

@@ -121,6 +121,7 @@ const TABLE_MODES: [Mode; 8] = [
 fn mode(name: &LockName, choice: usize) -> Mode {
     match name {
         LockName::Table(_) => TABLE_MODES[choice % 8],
+        LockName::PathClass { .. } if choice % 3 == 2 => Mode::SharedIntentionExclusive,
         LockName::PathClass { .. } => Mode::Shared,
         _ if choice < 8 => PATH_MODES[2 + (choice % 2) * 2],
         _ => PATH_MODES[choice % 5],
@@ -225,7 +226,10 @@ fn conflict(one: &(LockName, Mode), other: &(LockName, Mode)) -> bool {
                 ..
             },
         ) => one_key == other_key && hierarchical(&row_steps(one), one_mode, &row_steps(other), other_mode),
-        (LockName::PathClass { .. }, LockName::PathClass { .. }) => false,
+        (LockName::PathClass { path: one, .. }, LockName::PathClass { path: other, .. }) => {
+            let steps = |path: &Path| row_steps(&RowPart::Path(path.clone()));
+            hierarchical(&steps(one), one_mode, &steps(other), other_mode)
+        }
         (LockName::PathClass { path: class, .. }, LockName::Row { part, .. }) => {
             class_conflict(class, part, other_mode)
         }
