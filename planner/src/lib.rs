@@ -1,39 +1,35 @@
-//! Planner: from SQL text to rows.
+//! Planner: from SQL text to rows. This crate prepares, caches and explains statements, and re-exports the nested crates.
 //!
 //! ```text
-//!   text ─ parse ─► sqlparser AST ─ bind ─► Rel and Expr (PostgreSQL-typed) ─┬─ keyed plan ───────┐
-//!                                             │                              └─ DataFusion plan ──┤
-//!                                             └─ lock derivation ─► lock requests ─ modify ───────┴─► txn
+//!   types ◄─ parser ◄─ binder ◄─ executor ◄─┬─ columnar ◄─┐
+//!     ▲                                     ├─ system ◄───┼─ planner
+//!     │                                     └─ ddl ◄──────┤
+//!     └─ functions ◄──────────────────────────────────────┘
 //! ```
+//! An edit recompiles its own crate and those that point at it, which is why `functions`, `ddl` and `system` are leaves.
 
-// The future of a modifying statement nests from the session down to the shards' locks; the compiler's default is 128.
+// The future of a modifying statement nests down to the shards' locks; the compiler's default is 128.
 #![recursion_limit = "256"]
 
-pub mod bind;
-pub mod bound;
-mod breath;
 pub mod cached;
-pub mod catalog;
 mod check;
-pub mod ddl;
-mod domain;
-pub mod error;
-pub mod eval;
 mod explain;
-pub mod functions;
-pub mod modify;
-pub mod parse;
-pub mod partition;
-pub mod relational;
-pub mod routine;
-pub mod scram;
-pub mod sequence;
 pub mod statement;
-pub mod stored;
-pub mod system;
-pub mod threads;
-pub mod types;
+mod temporary;
+#[cfg(test)]
+mod tests;
 
 pub use check::{Checked, check_replicas};
-pub use error::{Severity, SqlError, SqlResult, SqlState};
-pub use types::Type;
+pub use planner_binder::{bind, bound, domain, eval, partition, stored};
+pub use planner_ddl::{self as ddl, scram};
+pub use planner_executor::{catalog, modify, optimizer, routine, sequence, session, threads};
+pub use planner_functions as functions;
+pub use planner_parser as parse;
+pub use planner_system as system;
+pub use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type, error};
+
+/// Both engines.
+pub mod relational {
+    pub use planner_columnar as columnar;
+    pub use planner_executor::relational::*;
+}

@@ -6,75 +6,35 @@
 //!   Shard (leader: lock table, marks, unapplied writes) ── propose ─► Raft group ─► Machine (apply)
 //! ```
 //!
-//! This file fixes what the planner may call; `PROTOCOL.md` beside this crate says how it works.
+//! Locks and the commit protocol are the crate `txn-core`. This file fixes what the planner may call;
+//! `PROTOCOL.md` beside this crate says how it works.
 
-mod additions;
-mod at_rest;
-mod births;
-mod buffer;
-pub mod clock;
-mod closed;
 pub mod cluster;
-mod command;
-pub mod commit;
-mod detection;
-pub mod digests;
-mod division;
-pub mod error;
-mod finish;
-mod housekeeping;
-mod interrupt;
-mod laps;
-mod leaders;
-mod live;
-mod locking;
-pub mod locks;
-mod machine;
-pub mod name;
-pub mod network;
+mod coordinator;
 pub mod node;
-mod oracle;
-pub mod outcome;
-
-mod past;
-mod paths;
-mod peers;
-mod placement;
-mod reading;
-mod recovery;
-mod rehearsal;
 mod remote;
 mod replica;
-mod scan;
-mod selection;
-mod shard;
-mod shard_map;
-mod shard_rows;
-mod shard_set;
-mod staging;
-mod state;
-mod timestamps;
-pub mod transaction;
+mod routing;
+mod timestamp;
 
 #[cfg(test)]
 mod tests;
 
-pub use at_rest::AtRest;
+pub use cluster::join as network;
 pub use consensus::{Service, ServiceId, Transport, TransportError};
-pub use division::{IndexPlace, PlaceIndexes};
-pub use error::TxnError;
-pub use live::NameLocks;
-pub use machine::records::Position;
-pub use name::{AddIncrement, IndexId, Key, LockName, LockRequest, Mode, RowPart, TableId};
+pub use coordinator::live::NameLocks;
+pub use coordinator::reading::LockedRead;
+pub use coordinator::rehearsal::{CommitPlan, RehearsedLock};
+pub use coordinator::selection::{Conditions, OpenFilter, RowFilter, Selection};
+pub use coordinator::shard_rows::{ShardRows, Share, Shares};
+pub use coordinator::transaction;
+pub use coordinator::transaction::{KeyRange, LockedRow, RowWrite, SavepointMark, Transaction, TransactionOptions};
+pub use node::at_rest::AtRest;
+pub use node::outcome::TransactionOutcome;
 pub use node::{Node, NodeConfig};
-pub use outcome::TransactionOutcome;
-pub use peers::{SESSION_COUNT_MAX, node_of_session};
-pub use reading::LockedRead;
-pub use rehearsal::{CommitPlan, RehearsedLock};
+pub use node::{digests, outcome};
+pub use remote::peers::{SESSION_COUNT_MAX, node_of_session};
 pub use remote::{Everywhere, SessionWait};
-pub use selection::{Conditions, OpenFilter, RowFilter, Selection};
-pub use shard_rows::{ShardRows, Share, Shares};
-pub use shard_set::{ShardSet, drawn_number};
-pub use transaction::{
-    DeadlockPolicy, Isolation, KeyRange, LockWait, LockedRow, RowWrite, SavepointMark, Transaction, TransactionOptions,
-};
+pub use routing::division::{IndexPlace, PlaceIndexes};
+pub use timestamp::clock;
+pub use txn_core::*;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use planner::catalog::{Relation, RelationKind, acl};
-use planner::eval::SessionView;
+use planner::eval::SessionFacts;
 use planner::modify::foreign_key::ForeignKeyQueue;
 use planner::statement::StatementContext;
 use planner::{SqlError, SqlResult, SqlState, Type, types};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use planner::eval::SessionView;
+use planner::eval::SessionFacts;
 use planner::statement::{Prepared, StatementContext};
 use planner::types::calendar::from_unix_ms;
 use planner::{Severity, SqlError, SqlResult, SqlState, Type, types};

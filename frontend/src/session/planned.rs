@@ -6,6 +6,7 @@ use planner::cached::{CachedStatement, Found};
 use planner::catalog::Catalog;
 use planner::eval::SessionView;
 use planner::routine::Calls;
+use planner::session::ExecutionSession;
 use planner::statement::{Execution, Parsed, Prepared, StatementContext, Verb};
 use planner::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};

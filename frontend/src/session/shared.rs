@@ -9,7 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use planner::cached::{Meaning, PlanCache};
 use planner::catalog::Catalog;
-use planner::eval::SessionView;
+use planner::eval::SessionFacts;
 use planner::modify::Deferred;
 use planner::{Severity, SqlError, SqlState};
 use tokio::sync::Notify;

@@ -7,11 +7,12 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::cached::CacheCounts;
-use planner::catalog::{Catalog, PG_CATALOG, Relation};
-use planner::eval::SessionView;
+use planner::catalog::{Catalog, PG_CATALOG, Relation, user_type};
+use planner::eval::{SessionFacts, SessionView};
 use planner::functions::quote_identifier;
 use planner::modify::Deferred;
-use planner::system::{Activity, AdvisoryLock, SettingInfo};
+use planner::session::ExecutionSession;
+use planner::system::{Activity, AdvisoryLock, SettingInfo, signature};
 use planner::types::{Style, oid};
 use planner::{Severity, SqlError, SqlResult, Type};
 use rand::{Rng, SeedableRng};
@@ -24,6 +25,68 @@ use super::settings::{SETTINGS, Scope, Setting, table, value};
 use super::shared::Shared;
 
 impl SessionView for Shared {
+    fn catalog(&self) -> Option<Arc<Catalog>> {
+        Some(self.catalog.lock().clone())
+    }
+
+    fn see(&self, catalog: &Arc<Catalog>) {
+        let mut seen = self.catalog.lock();
+        if !Arc::ptr_eq(&seen, catalog) {
+            *seen = catalog.clone();
+        }
+    }
+}
+
+impl ExecutionSession for Shared {
+    fn deferred(&self) -> Option<&Mutex<Deferred>> {
+        Some(&self.deferred)
+    }
+
+    fn lock_timeout(&self) -> Option<Duration> {
+        self.settings.lock().current().timeouts.lock
+    }
+
+    fn advisory_locks(&self) -> BoxFuture<'_, Vec<AdvisoryLock>> {
+        let services = self.services.upgrade();
+        Box::pin(async move {
+            match services {
+                Some(services) => services.registry.advisory.overview(&services).await.locks,
+                None => Vec::new(),
+            }
+        })
+    }
+
+    fn activities(&self) -> BoxFuture<'_, Vec<Activity>> {
+        let services = self.services.upgrade();
+        Box::pin(async move {
+            let Some(services) = services else { return Vec::new() };
+            let mut activities = crate::peers::activities(&services).await;
+            let catalog = self.catalog.lock().clone();
+            let role = catalog.role_id(&self.current_user());
+            // Statements of others tell their data, and passwords.
+            let is_secret = |one: &&mut Activity| !catalog.has_role(role, catalog.role_id(&one.user));
+            for one in activities.iter_mut().filter(is_secret) {
+                one.query = "<insufficient privilege>".into();
+            }
+            activities
+        })
+    }
+
+    fn plan_cache(&self) -> Option<CacheCounts> {
+        Some(self.services.upgrade()?.planner.plans.counts())
+    }
+
+    fn settings(&self) -> Vec<SettingInfo> {
+        let values = self.settings.lock().current().clone();
+        SETTINGS
+            .iter()
+            .enumerate()
+            .map(|(position, setting)| setting_info(setting, values.get(position)))
+            .collect()
+    }
+}
+
+impl SessionFacts for Shared {
     fn setting(&self, name: &str) -> Option<String> {
         self.show(name)
     }
@@ -43,10 +106,6 @@ impl SessionView for Shared {
         Ok(())
     }
 
-    fn deferred(&self) -> Option<&Mutex<Deferred>> {
-        Some(&self.deferred)
-    }
-
     fn current_database(&self) -> String {
         self.identity.database.clone()
     }
@@ -57,10 +116,6 @@ impl SessionView for Shared {
 
     fn session_user(&self) -> String {
         self.identity.user.clone()
-    }
-
-    fn lock_timeout(&self) -> Option<Duration> {
-        self.settings.lock().current().timeouts.lock
     }
 
     fn style(&self) -> Arc<Style> {
@@ -169,58 +224,10 @@ impl SessionView for Shared {
             oid::REGCLASS | oid::REGTYPE => self.relation_name(&catalog, oid),
             oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_identifier(&schema.name)),
             oid::REGROLE => catalog.roles.get(&oid).map(|role| quote_identifier(&role.name)),
+            oid::REGPROC => Some(signature::name(&catalog, self, catalog.routines.get(&oid)?)),
+            oid::REGPROCEDURE => Some(signature::signature(&catalog, self, catalog.routines.get(&oid)?)),
             _ => None,
         }
-    }
-
-    fn catalog(&self) -> Option<Arc<Catalog>> {
-        Some(self.catalog.lock().clone())
-    }
-
-    fn see(&self, catalog: &Arc<Catalog>) {
-        let mut seen = self.catalog.lock();
-        if !Arc::ptr_eq(&seen, catalog) {
-            *seen = catalog.clone();
-        }
-    }
-
-    fn advisory_locks(&self) -> BoxFuture<'_, Vec<AdvisoryLock>> {
-        let services = self.services.upgrade();
-        Box::pin(async move {
-            match services {
-                Some(services) => services.registry.advisory.overview(&services).await.locks,
-                None => Vec::new(),
-            }
-        })
-    }
-
-    fn activities(&self) -> BoxFuture<'_, Vec<Activity>> {
-        let services = self.services.upgrade();
-        Box::pin(async move {
-            let Some(services) = services else { return Vec::new() };
-            let mut activities = crate::peers::activities(&services).await;
-            let catalog = self.catalog.lock().clone();
-            let role = catalog.role_id(&self.current_user());
-            // Statements of others tell their data, and passwords.
-            let is_secret = |one: &&mut Activity| !catalog.has_role(role, catalog.role_id(&one.user));
-            for one in activities.iter_mut().filter(is_secret) {
-                one.query = "<insufficient privilege>".into();
-            }
-            activities
-        })
-    }
-
-    fn plan_cache(&self) -> Option<CacheCounts> {
-        Some(self.services.upgrade()?.planner.plans.counts())
-    }
-
-    fn settings(&self) -> Vec<SettingInfo> {
-        let values = self.settings.lock().current().clone();
-        SETTINGS
-            .iter()
-            .enumerate()
-            .map(|(position, setting)| setting_info(setting, values.get(position)))
-            .collect()
     }
 
     fn next_value(&self, sequence: u32) -> SqlResult<i64> {
@@ -248,6 +255,28 @@ impl SessionView for Shared {
                 .map(|(_, column)| (column.name.clone(), column.ty))
                 .collect(),
         )
+    }
+
+    fn composite_domains(&self, row_type: u32) -> Vec<Option<u32>> {
+        let catalog = self.catalog.lock().clone();
+        let columns = catalog
+            .relations
+            .get(&row_type)
+            .into_iter()
+            .flat_map(|relation| relation.live_columns());
+        columns.map(|(_, column)| column.domain).collect()
+    }
+
+    fn check_domain(&self, domain: u32, value: &Datum) -> SqlResult<()> {
+        planner::domain::check(self, domain, value)
+    }
+
+    fn enum_labels(&self, type_oid: u32) -> SqlResult<Vec<(u32, String)>> {
+        user_type::labels(type_oid, self)
+    }
+
+    fn routine_oid(&self, name: &str, args: Option<&[u32]>) -> SqlResult<Option<u32>> {
+        signature::routine_oid(name, args, self)
     }
 
     fn sleep(&self, duration: Duration) -> SqlResult<()> {

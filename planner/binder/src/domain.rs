@@ -12,7 +12,7 @@ use crate::bound::{Expr, ExprKind};
 use crate::catalog::{Column, Relation, UserTypeKind};
 use crate::eval::{EvalContext, SessionView};
 use crate::functions::{CallContext, Function, domain_check};
-use crate::modify::program::row_program;
+use crate::row_program::row_program;
 use crate::{SqlError, SqlResult, SqlState, Type, types};
 
 /// Puts the check of a domain around a value of its base type.
@@ -38,12 +38,12 @@ static CHECK: Function = domain_check(|context: &mut CallContext<'_>, args: &[Da
     let [value, Datum::Oid(domain)] = args else {
         return Ok(Datum::Null);
     };
-    check(context.session, *domain, value)?;
+    context.session.check_domain(*domain, value)?;
     Ok(value.clone())
 });
 
 /// What a domain's conditions are bound over: a row of the one value.
-pub(crate) fn value_row(base: Type) -> Relation {
+pub fn value_row(base: Type) -> Relation {
     let mut relation = Relation::system_placeholder();
     relation.columns.push(Column::new("value".into(), base));
     relation
@@ -53,7 +53,7 @@ pub(crate) fn value_row(base: Type) -> Relation {
 ///
 /// # Errors
 /// 23502, 23514, and what the conditions raise.
-pub(crate) fn check(session: &dyn SessionView, domain: u32, value: &Datum) -> SqlResult<()> {
+pub fn check(session: &dyn SessionView, domain: u32, value: &Datum) -> SqlResult<()> {
     if let Some(element) = types::element_of(domain) {
         return match value {
             Datum::Array(array) => array
@@ -118,7 +118,7 @@ pub(crate) fn check(session: &dyn SessionView, domain: u32, value: &Datum) -> Sq
 ///
 /// # Errors
 /// As [`check`].
-pub(crate) fn check_within(session: &dyn SessionView, ty: u32, value: &Datum) -> SqlResult<()> {
+pub fn check_within(session: &dyn SessionView, ty: u32, value: &Datum) -> SqlResult<()> {
     match value {
         Datum::Record(fields) => {
             let (domains, columns) = (session.composite_domains(ty), session.composite_fields(ty));

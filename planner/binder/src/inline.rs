@@ -14,7 +14,7 @@ use crate::functions::{Function, Volatility};
 ///
 /// # Errors
 /// What binding a body reports.
-pub(crate) fn inline_rel(rel: &mut Rel, session: &dyn SessionView) -> SqlResult<()> {
+pub fn inline_rel(rel: &mut Rel, session: &dyn SessionView) -> SqlResult<()> {
     match session.catalog() {
         Some(catalog) if !catalog.routines.is_empty() => Inliner::new(&catalog, session, false).rel(rel),
         _ => Ok(()),
@@ -22,7 +22,7 @@ pub(crate) fn inline_rel(rel: &mut Rel, session: &dyn SessionView) -> SqlResult<
 }
 
 /// As [`inline_rel`], in an expression.
-pub(crate) fn inline_expr(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
+pub fn inline_expr(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
     match session.catalog() {
         Some(catalog) if !catalog.routines.is_empty() => Inliner::new(&catalog, session, false).expr(expr),
         _ => Ok(()),
@@ -31,7 +31,7 @@ pub(crate) fn inline_expr(expr: &mut Expr, session: &dyn SessionView) -> SqlResu
 
 /// Inlines the calls in an expression that is computed over one row alone (a check, a key of an index): there is nobody who
 /// could run a body, so that one expression it must be, whatever the function is declared to be.
-pub(crate) fn inline_fully(expr: &mut Expr, catalog: &Catalog, session: &dyn SessionView) -> SqlResult<()> {
+pub fn inline_fully(expr: &mut Expr, catalog: &Catalog, session: &dyn SessionView) -> SqlResult<()> {
     if catalog.routines.is_empty() {
         return Ok(());
     }

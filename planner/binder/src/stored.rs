@@ -92,7 +92,7 @@ pub fn relations_of(catalog: &Catalog, session: &dyn SessionView, text: &str) ->
                 .0
                 .iter()
                 .filter_map(|part| part.as_ident())
-                .map(crate::ddl::fold)
+                .map(crate::parse::fold)
                 .collect();
             let (schema, name) = match parts.as_slice() {
                 [.., schema, name] => (Some(schema.as_str()), name.as_str()),
@@ -219,7 +219,7 @@ pub fn qualify(catalog: &Catalog, session: &dyn SessionView, node: &mut impl Vis
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else {
             return;
         };
-        let home = home_of(named, &crate::ddl::fold(ident)).and_then(|home| catalog.schemas.get(&home));
+        let home = home_of(named, &crate::parse::fold(ident)).and_then(|home| catalog.schemas.get(&home));
         if let Some(home) = home.filter(|home| home.database != 0) {
             name.0.insert(0, ast::ObjectNamePart::Identifier(written(&home.name)));
         }
@@ -251,7 +251,7 @@ pub fn shorten(expr: &mut ast::Expr, table: &str) {
         fn pre_visit_expr(&mut self, expr: &mut ast::Expr) -> ControlFlow<()> {
             if let ast::Expr::CompoundIdentifier(parts) = expr
                 && let [.., table, column] = parts.as_slice()
-                && crate::ddl::fold(table) == self.0
+                && crate::parse::fold(table) == self.0
             {
                 *expr = ast::Expr::Identifier(column.clone());
             }
@@ -292,7 +292,7 @@ pub fn rename_column(text: &str, old: &str, new: &str) -> SqlResult<String> {
                 _ => None,
             };
             if let Some(ident) = ident
-                && crate::ddl::fold(ident) == self.0
+                && crate::parse::fold(ident) == self.0
             {
                 *ident = Ident::with_quote('"', self.1);
             }
@@ -311,7 +311,7 @@ pub fn rename_column(text: &str, old: &str, new: &str) -> SqlResult<String> {
 pub fn rename_schema(text: &str, old: &str, new: &str) -> SqlResult<String> {
     let replace = |part: Option<&mut ast::ObjectNamePart>| {
         if let Some(ast::ObjectNamePart::Identifier(ident)) = part
-            && crate::ddl::fold(ident) == old
+            && crate::parse::fold(ident) == old
         {
             *ident = Ident::with_quote('"', new);
         }
@@ -356,7 +356,7 @@ pub fn rename_type(text: &str, old: (&str, &str), new: &str) -> SqlResult<Option
             .0
             .iter()
             .filter_map(|part| part.as_ident())
-            .map(crate::ddl::fold)
+            .map(crate::parse::fold)
             .collect();
         let is_it = match (named, parts.as_slice()) {
             // Without a schema it may be a built-in one.

@@ -1,6 +1,5 @@
 //! Choice of the engine while a query runs: rows first, columns once there are many.
 
-use std::fmt;
 use std::sync::{Arc, LazyLock};
 
 use arrow::record_batch::RecordBatch;
@@ -14,25 +13,23 @@ use parking_lot::Mutex;
 use txn::{ShardRows, Shares};
 
 use crate::SqlResult;
-use crate::eval::Layout;
-use crate::explain::node::Measure;
+use crate::exchange::Exchange;
+use crate::form::Form;
+use crate::lower::{Leaf, Lowering, inward, is_columnar, row_plan};
+pub use crate::relational::adaptive::AdaptivePlan;
+use crate::relational::adaptive::{Begun, ColumnarEngine, Source, collect_scans};
 use crate::relational::batch::{BATCH_ROWS, Batch};
-use crate::relational::columnar::exchange::Exchange;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::lower::{ColumnTypes, Leaf, Lowering, inward, is_columnar, row_plan};
-use crate::relational::columnar::rows::{ARROW_ROWS, to_rows};
-use crate::relational::columnar::sample::Sample;
-use crate::relational::columnar::scan::{parts, shares};
-use crate::relational::columnar::stage::{SharedScan, Site};
-use crate::relational::columnar::turns::{Running, run};
 use crate::relational::operators::aggregate::AggregatePlan;
-use crate::relational::operators::append::AppendPlan;
-use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::sort::SortPlan;
 use crate::relational::plan::{Operator, Plan};
+use crate::relational::run_context::RunContext;
 use crate::relational::runtime::{Frame, Runtime, cancelled};
+use crate::rows::{ARROW_ROWS, to_rows};
+use crate::sample::Sample;
+use crate::scan::{parts, shares};
+use crate::stage::{SharedScan, Site};
+use crate::turns::{Running, run};
 
 /// Rows of any one scan from which on the columnar engine runs.
 const COLUMNAR_ROWS_MIN: usize = 8192;
@@ -48,66 +45,6 @@ const COLUMNAR_ADVANTAGE: usize = 6;
 
 /// Memory for all columnar queries of the process.
 const POOL_BYTES: usize = 2 << 30;
-
-/// A plan that both engines can run.
-pub struct AdaptivePlan {
-    /// The row plan.
-    pub rows: Arc<dyn Plan>,
-    /// Told which engine ran, if EXPLAIN asks.
-    pub measure: Option<Arc<Measure>>,
-    /// Types of the statement's columns.
-    pub(crate) types: Arc<ColumnTypes>,
-}
-
-impl AdaptivePlan {
-    /// Lets a plan choose its engine when it runs; a plan that only rows can compute stays what it is.
-    pub fn wrap(rows: Arc<dyn Plan>, types: &Arc<ColumnTypes>, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
-        let mut scans = Vec::new();
-        collect_scans(&rows, false, &mut scans);
-        if !is_columnar(&*rows) || scans.is_empty() {
-            return rows;
-        }
-        Arc::new(Self {
-            rows,
-            measure,
-            types: types.clone(),
-        })
-    }
-}
-
-impl fmt::Debug for AdaptivePlan {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", self.rows)
-    }
-}
-
-impl Plan for AdaptivePlan {
-    fn layout(&self) -> &Layout {
-        self.rows.layout()
-    }
-
-    fn open(self: Arc<Self>, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Box<dyn Operator>> {
-        // A row that is looked at again after a lock wait stands alone; and where a plan around this one chose, it chose
-        // for this one too.
-        if frame.replaced.is_some() || frame.begun.is_some() {
-            return self.rows.clone().open(runtime, frame);
-        }
-        Ok(Box::new(Adaptive {
-            plan: self,
-            runtime: runtime.clone(),
-            frame: frame.clone(),
-            engine: Engine::Undecided,
-        }))
-    }
-
-    fn inputs(&self) -> Vec<Arc<dyn Plan>> {
-        vec![self.rows.clone()]
-    }
-
-    fn as_any(&self) -> &dyn std::any::Any {
-        self
-    }
-}
 
 /// The scans below the part of a plan that DataFusion would compute whose order makes no difference to the result.
 fn collect_unordered(plan: &Arc<dyn Plan>, mut is_unordered: bool, scans: &mut Vec<Arc<dyn Plan>>) {
@@ -128,24 +65,17 @@ fn collect_unordered(plan: &Arc<dyn Plan>, mut is_unordered: bool, scans: &mut V
         .for_each(|input| collect_unordered(input, is_unordered, scans));
 }
 
-/// A scan below the part of a plan that DataFusion would compute.
-struct Source {
-    scan: Arc<dyn Plan>,
-    /// Whether rows may be looked up in it by an index instead, if few ask for them.
-    has_lookup: bool,
-}
+/// Runs large aggregations, sorts and joins on DataFusion.
+pub struct Columnar;
 
-/// The scans below the part of a plan that DataFusion would compute, leftmost first.
-fn collect_scans(plan: &Arc<dyn Plan>, has_lookup: bool, scans: &mut Vec<Source>) {
-    let plan = row_plan(plan);
-    if is_columnar(&*plan) {
-        let join = plan.as_any().downcast_ref::<HashJoinPlan>();
-        let looks_up = join.is_some_and(|join| join.lookup.is_some());
-        for (position, input) in plan.inputs().iter().enumerate() {
-            collect_scans(input, has_lookup || (looks_up && position == 1), scans);
-        }
-    } else if plan.as_any().is::<ScanPlan>() || plan.as_any().is::<AppendPlan>() {
-        scans.push(Source { scan: plan, has_lookup });
+impl ColumnarEngine for Columnar {
+    fn open(&self, plan: Arc<AdaptivePlan>, runtime: &Arc<Runtime>, frame: &Frame) -> Box<dyn Operator> {
+        Box::new(Adaptive {
+            plan,
+            runtime: runtime.clone(),
+            frame: frame.clone(),
+            engine: Engine::Undecided,
+        })
     }
 }
 
@@ -204,26 +134,6 @@ impl Operator for Adaptive {
                 let later = rest.split_off(rows_max);
                 Ok(Some(std::mem::replace(rest, later)))
             }
-        }
-    }
-}
-
-/// The beginning of a scan, and the scan itself for what follows.
-pub(crate) struct Begun {
-    rows: Batch,
-    rest: Option<Box<dyn Operator>>,
-}
-
-#[async_trait]
-impl Operator for Begun {
-    async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
-        if !self.rows.is_empty() {
-            let later = self.rows.split_off(rows_max);
-            return Ok(Some(std::mem::replace(&mut self.rows, later)));
-        }
-        match &mut self.rest {
-            Some(rest) => rest.next(rows_max).await,
-            None => Ok(None),
         }
     }
 }
@@ -421,18 +331,6 @@ async fn begin(scan: &Arc<dyn Plan>, runtime: &Arc<Runtime>, frame: &Frame) -> S
         rest: Some(operator),
     })
 }
-
-/// Takes the beginning of a scan that was read to choose the engine.
-pub(crate) fn take_begun(frame: &Frame, scan: &dyn Plan) -> Option<Box<dyn Operator>> {
-    let mut begun = frame.begun.as_ref()?.lock();
-    // A description around a plan is not the plan: both are asked for what they really are.
-    let address = |plan: &dyn Plan| std::ptr::from_ref(plan.as_any()).cast::<()>();
-    let position = begun.iter().position(|(plan, _)| address(&**plan) == address(scan))?;
-    Some(Box::new(begun.swap_remove(position).1))
-}
-
-/// Begun scans, waiting to be opened.
-pub(crate) type BegunScans = Arc<Mutex<Vec<(Arc<dyn Plan>, Begun)>>>;
 
 /// What DataFusion's plans run in.
 pub(crate) fn task_context() -> Arc<TaskContext> {

@@ -17,11 +17,11 @@ use parking_lot::Mutex;
 use storage::version::{decode_datum, encode_datum};
 use storage::{Datum, Numeric};
 
+use crate::decimal::Sum;
+use crate::form::{ArrayBuilder, Form, Reader};
 use crate::relational::accumulate::{AggregateProgram, GroupState};
-use crate::relational::columnar::decimal::Sum;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::{ArrayBuilder, Form, Reader};
-use crate::relational::columnar::vector::outward;
+use crate::relational::run_context::RunContext;
+use crate::vector::outward;
 use crate::{SqlError, SqlState};
 
 /// An aggregate call as a DataFusion aggregate over arrays of known forms.
@@ -692,6 +692,7 @@ mod tests {
 
     #[test]
     fn parts_give_what_the_whole_gives() {
+        planner_functions::install();
         let numbers = |make: fn(i32) -> Datum| {
             let value = |number: i32| {
                 if number % 5 == 0 {

@@ -12,8 +12,8 @@ use storage::version::{decode_datum, encode_datum};
 use storage::{Datum, Numeric, NumericError};
 
 use crate::bound::Comparison;
-use crate::relational::columnar::form::{Form, read_numeric, read_small_numeric, small_numeric, write_numeric};
-use crate::relational::columnar::vector::Column;
+use crate::form::{Form, read_numeric, read_small_numeric, small_numeric, write_numeric};
+use crate::vector::Column;
 
 /// Powers of ten that an `i128` holds.
 const POWERS: [i128; 39] = {
@@ -247,7 +247,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::relational::columnar::form::ArrayBuilder;
+    use crate::form::ArrayBuilder;
 
     fn numeric() -> impl Strategy<Value = Datum> {
         let parts = (any::<i128>(), 0..40u32, 0..127u32);

@@ -28,23 +28,23 @@ use datafusion_distributed::NetworkBoundaryExt;
 use parking_lot::Mutex;
 
 use crate::SqlResult;
+use crate::adaptive::AdaptivePlan;
 use crate::bound::JoinKind;
 use crate::eval::Program;
 use crate::explain::node::Measure;
-use crate::relational::columnar::adaptive::AdaptivePlan;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::join::{equalities, join};
-use crate::relational::columnar::lower::{forms_of, grouping_of, inward, is_columnar, row_plan, step_of};
-use crate::relational::columnar::scan::{ColumnScan, ScanExec};
-use crate::relational::columnar::stage::Site;
-use crate::relational::columnar::step::Rows;
+use crate::form::Form;
+use crate::join::{equalities, join};
+use crate::lower::{forms_of, grouping_of, inward, is_columnar, row_plan, step_of};
 use crate::relational::operators::aggregate::AggregatePlan;
 use crate::relational::operators::filter::FilterPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::project::ProjectPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::plan::Plan;
+use crate::relational::run_context::RunContext;
+use crate::scan::{ColumnScan, ScanExec};
+use crate::stage::Site;
+use crate::step::Rows;
 
 /// Operators above each other in a stage: it travels as protobuf, which is read to a depth of a hundred messages, two for each.
 const HEIGHT_MAX: usize = 36;
@@ -373,10 +373,10 @@ mod tests {
     use super::*;
     use crate::Type;
     use crate::eval::session::FixedSession;
-    use crate::relational::columnar::expression::Yield;
-    use crate::relational::columnar::form::ArrayBuilder;
-    use crate::relational::columnar::rows::schema_of;
-    use crate::relational::columnar::step::expr;
+    use crate::expression::Yield;
+    use crate::form::ArrayBuilder;
+    use crate::rows::schema_of;
+    use crate::step::expr;
     use crate::types::oid;
 
     /// Where some keys go, wherever and with whatever versions this is built; as the test that compares them prints it.

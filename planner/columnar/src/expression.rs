@@ -11,52 +11,11 @@ use datafusion::error::Result;
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
 use serde::{Deserialize, Serialize};
-use storage::Datum;
-use tokio_util::sync::CancellationToken;
 
-use crate::SqlResult;
-use crate::eval::{EvalContext, Program, SessionView};
-use crate::relational::columnar::form::{Form, key_array, key_data_type};
-use crate::relational::columnar::vector::Vectors;
-use crate::relational::runtime::{Frame, Runtime, cancelled};
-
-/// What the expressions of one run share.
-pub(crate) struct RunContext {
-    pub(crate) session: Arc<dyn SessionView>,
-    pub(crate) parameters: Arc<[Datum]>,
-    /// Values of outer columns.
-    pub(crate) outer: Arc<[Datum]>,
-    /// Ends the run.
-    pub(crate) cancel: CancellationToken,
-}
-
-impl RunContext {
-    /// What a plan looks at in a frame of its statement.
-    pub(crate) fn of(runtime: &Runtime, frame: &Frame) -> Self {
-        Self {
-            session: runtime.session.clone(),
-            parameters: runtime.parameters.clone(),
-            outer: frame.outer.clone(),
-            cancel: runtime.cancel.clone(),
-        }
-    }
-
-    pub(crate) fn eval_context(&self) -> EvalContext<'_> {
-        EvalContext {
-            session: &*self.session,
-            parameters: &self.parameters,
-            outer: &self.outer,
-        }
-    }
-
-    /// Fails if the statement was cancelled.
-    pub(crate) fn check(&self) -> SqlResult<()> {
-        match self.cancel.is_cancelled() {
-            true => Err(cancelled()),
-            false => Ok(()),
-        }
-    }
-}
+use crate::eval::Program;
+use crate::form::{Form, key_array, key_data_type};
+pub(crate) use crate::relational::run_context::RunContext;
+use crate::vector::Vectors;
 
 /// What an expression gives of a program's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,12 +13,12 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use crate::SqlResult;
 use crate::bound::JoinKind;
 use crate::eval::Program;
-use crate::relational::columnar::expression::{ProgramExpr, RunContext, Yield};
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::rows::schema_of;
-use crate::relational::columnar::step::{Rows, expr, form_of};
+use crate::expression::{ProgramExpr, RunContext, Yield};
+use crate::form::Form;
+use crate::lower::inward;
 use crate::relational::operators::hash_join::HashJoinPlan;
+use crate::rows::schema_of;
+use crate::step::{Rows, expr, form_of};
 
 /// What has to be equal: expressions over the left and over the right rows, as arrays that are equal if the values are.
 pub(crate) type Equalities = Vec<(Arc<dyn PhysicalExpr>, Arc<dyn PhysicalExpr>)>;

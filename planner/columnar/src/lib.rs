@@ -28,7 +28,12 @@ pub mod lower;
 pub mod rows;
 mod sample;
 pub mod scan;
-pub(crate) mod stage;
+pub mod stage;
 mod step;
 mod turns;
 pub mod vector;
+
+pub use adaptive::Columnar;
+use planner_binder::{bound, eval};
+use planner_executor::{Executor, explain, relational, threads};
+use planner_types::{self as types, SqlError, SqlResult, SqlState, Type, function as functions};

@@ -2,23 +2,17 @@
 
 use std::sync::Arc;
 
-use ahash::AHashMap;
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::ExecutionPlan;
 use txn::{ShardRows, Shares};
 
 use crate::bound::ColumnId;
 use crate::eval::{Layout, Program};
+use crate::exchange::Exchange;
 use crate::explain::node::Measure;
-use crate::relational::columnar::adaptive::AdaptivePlan;
-use crate::relational::columnar::exchange::Exchange;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::join::{equalities, join};
-use crate::relational::columnar::rows::RowsExec;
-use crate::relational::columnar::scan::{ColumnScan, ScanExec};
-use crate::relational::columnar::stage::{Fragment, GatherExec};
-use crate::relational::columnar::step::{Grouping, Rows, Step};
+use crate::form::Form;
+use crate::join::{equalities, join};
+pub(crate) use crate::relational::adaptive::{ColumnTypes, is_columnar, row_plan};
 use crate::relational::operators::aggregate::AggregatePlan;
 use crate::relational::operators::filter::FilterPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
@@ -26,10 +20,12 @@ use crate::relational::operators::project::ProjectPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::sort::SortPlan;
 use crate::relational::plan::{Operator, Plan};
+use crate::relational::run_context::RunContext;
+use crate::rows::RowsExec;
+use crate::scan::{ColumnScan, ScanExec};
+use crate::stage::{Fragment, GatherExec};
+use crate::step::{Grouping, Rows, Step};
 use crate::{SqlError, SqlResult, SqlState, Type};
-
-/// Types of all columns of a statement.
-pub type ColumnTypes = AHashMap<ColumnId, Type>;
 
 /// An error of DataFusion as the client sees it.
 pub(crate) fn inward(error: DataFusionError) -> SqlError {
@@ -42,36 +38,6 @@ pub(crate) fn inward(error: DataFusionError) -> SqlError {
             SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").detail(detail.clone())
         }
         other => SqlError::new(SqlState::INTERNAL_ERROR, other.to_string()),
-    }
-}
-
-/// Whether a plan is one that DataFusion computes, rather than a leaf of its plans.
-pub(crate) fn is_columnar(plan: &dyn Plan) -> bool {
-    let any = plan.as_any();
-    if let Some(plan) = any.downcast_ref::<AggregatePlan>() {
-        let has_one_set = matches!(plan.sets.as_slice(), [set] if set.len() == plan.groups.len());
-        return has_one_set && plan.groupings.is_empty() && plan.subplans.is_empty();
-    }
-    if let Some(plan) = any.downcast_ref::<SortPlan>() {
-        return plan.subplans.is_empty();
-    }
-    if let Some(plan) = any.downcast_ref::<HashJoinPlan>() {
-        return plan.subplans.is_empty();
-    }
-    if let Some(plan) = any.downcast_ref::<FilterPlan>() {
-        return plan.subplans.is_empty();
-    }
-    if let Some(plan) = any.downcast_ref::<ProjectPlan>() {
-        return plan.subplans.is_empty() && !plan.values.iter().any(Program::is_volatile);
-    }
-    false
-}
-
-/// The row plan itself, without the choice of an engine around it.
-pub(crate) fn row_plan(plan: &Arc<dyn Plan>) -> Arc<dyn Plan> {
-    match plan.as_any().downcast_ref::<AdaptivePlan>() {
-        Some(adaptive) => adaptive.rows.clone(),
-        None => plan.clone(),
     }
 }
 

@@ -18,10 +18,10 @@ use parking_lot::Mutex;
 use storage::Datum;
 
 use crate::SqlResult;
+use crate::form::{ArrayBuilder, Form, Reader};
 use crate::relational::batch::{BATCH_ROWS, Batch};
-use crate::relational::columnar::form::{ArrayBuilder, Form, Reader};
-use crate::relational::columnar::vector::outward;
 use crate::relational::plan::Operator;
+use crate::vector::outward;
 
 /// Schema of columns of these forms. Columns go by position; names only have to differ.
 pub(crate) fn schema_of(forms: &[Form]) -> SchemaRef {
@@ -44,7 +44,7 @@ pub(crate) fn to_arrow(batch: &Batch, forms: &[Form], schema: &SchemaRef) -> Sql
     }
     let options = RecordBatchOptions::new().with_row_count(Some(batch.len()));
     RecordBatch::try_new_with_options(schema.clone(), columns, &options)
-        .map_err(|error| crate::relational::columnar::lower::inward(error.into()))
+        .map_err(|error| crate::lower::inward(error.into()))
 }
 
 /// Turns arrays into rows.

@@ -35,15 +35,15 @@ use txn::{KeyRange, ShardRows, Shares};
 use crate::SqlResult;
 use crate::eval::{Program, portable};
 use crate::explain::node::Measure;
+use crate::form::{ArrayBuilder, Form};
 use crate::relational::access::Target;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::{ArrayBuilder, Form};
-use crate::relational::columnar::rows::{ARROW_ROWS, schema_of};
-use crate::relational::columnar::turns::{Running, batches_of};
-use crate::relational::columnar::vector::Vectors;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::plan::Plan;
+use crate::relational::run_context::RunContext;
 use crate::relational::runtime::{Frame, Runtime};
+use crate::rows::{ARROW_ROWS, schema_of};
+use crate::turns::{Running, batches_of};
+use crate::vector::Vectors;
 
 /// What of a scan is read by columns: nothing if rows have to come in order, be locked one by one, be merged with own writes,
 /// or be found by an index.
@@ -296,14 +296,12 @@ impl Reader {
             rows,
             context: self.context.eval_context(),
         };
-        vectors
-            .array(condition, Form::Bool)
-            .map_err(crate::relational::columnar::lower::inward)
+        vectors.array(condition, Form::Bool).map_err(crate::lower::inward)
     }
 }
 
 fn arrow_error(error: arrow::error::ArrowError) -> crate::SqlError {
-    crate::relational::columnar::lower::inward(error.into())
+    crate::lower::inward(error.into())
 }
 
 /// A value of the extended stored row; `None` if the row is shorter.

@@ -14,14 +14,14 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use serde::{Deserialize, Serialize};
 
 use crate::SqlResult;
+use crate::aggregate::{AggregateCall, has_partial_state};
 use crate::eval::Program;
+use crate::expression::{ProgramExpr, RunContext, Yield};
+use crate::form::Form;
+use crate::lower::inward;
 use crate::relational::accumulate::AggregateProgram;
-use crate::relational::columnar::aggregate::{AggregateCall, has_partial_state};
-use crate::relational::columnar::expression::{ProgramExpr, RunContext, Yield};
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::rows::schema_of;
 use crate::relational::operators::sort::KeyProgram;
+use crate::rows::schema_of;
 use crate::types::oid;
 
 /// Rows as DataFusion computes them, with the forms of their columns.

@@ -12,9 +12,9 @@ use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::relational::columnar::adaptive::task_context;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::vector::outward;
+use crate::adaptive::task_context;
+use crate::lower::inward;
+use crate::vector::outward;
 use crate::{SqlError, SqlResult, SqlState, threads};
 
 /// Batches of one task that wait to be taken.

@@ -15,12 +15,12 @@ use storage::Datum;
 use storage::jsonb::JsonRef;
 
 use crate::bound::Comparison;
+use crate::decimal::{self, Operand, Operation};
 use crate::eval::order::compare;
 use crate::eval::program::{Arithmetic, Call, Node};
 use crate::eval::{EvalContext, EvalState, Program};
+use crate::form::{ArrayBuilder, Form, Reader};
 use crate::functions::{CallContext, CallTypes};
-use crate::relational::columnar::decimal::{self, Operand, Operation};
-use crate::relational::columnar::form::{ArrayBuilder, Form, Reader};
 use crate::{SqlError, SqlState};
 
 /// Values of a node for all rows of a batch.

@@ -19,8 +19,8 @@ use crate::modify::deferred::check_unused;
 use crate::parse::identity::Change;
 use crate::parse::{self, alter};
 use crate::statement::Tag;
-use crate::system::deparse;
 use crate::{SqlError, SqlResult, SqlState, stored};
+use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
     pub(super) async fn alter_table(&self, alter: &AlterTable) -> SqlResult<Tag> {

@@ -5,8 +5,9 @@ use txn::Mode;
 
 use super::Ddl;
 use super::names::fold;
-use crate::bind::{Purpose, column_name};
+use crate::bind::Purpose;
 use crate::catalog::{Index, IndexKey, IndexSource, Relation};
+pub(crate) use crate::catalog::{distinct_label, expression_label};
 use crate::modify::deferred::check_unused;
 use crate::statement::Tag;
 use crate::types::oid;
@@ -197,21 +198,6 @@ impl Ddl<'_> {
         self.put_remark(&changed)?;
         Ok(Tag::Text("ALTER INDEX"))
     }
-}
-
-/// What an index calls a key that is an expression: as a select list would, or `expr`.
-pub(crate) fn expression_label(expression: &Expr) -> String {
-    column_name(expression).unwrap_or_else(|| "expr".to_owned())
-}
-
-/// A key's name with a number behind it if others have it already: `expr`, `expr1`, ….
-pub(crate) fn distinct_label(taken: &[String], label: String) -> String {
-    let (mut name, mut number) = (label.clone(), 0);
-    while taken.contains(&name) {
-        number += 1;
-        name = format!("{label}{number}");
-    }
-    name
 }
 
 fn missing_column(name: &str) -> SqlError {

@@ -843,16 +843,3 @@ fn on_commit(create: &CreateTable, schema: &Schema) -> SqlResult<OnCommit> {
         Ast::Drop => OnCommit::Drop,
     })
 }
-
-impl From<&sqlparser::ast::ReferentialAction> for crate::catalog::ReferentialAction {
-    fn from(action: &sqlparser::ast::ReferentialAction) -> Self {
-        use sqlparser::ast::ReferentialAction as Ast;
-        match action {
-            Ast::Restrict => Self::Restrict,
-            Ast::Cascade => Self::Cascade,
-            Ast::SetNull => Self::SetNull,
-            Ast::NoAction => Self::NoAction,
-            Ast::SetDefault => Self::SetDefault,
-        }
-    }
-}

@@ -14,9 +14,9 @@ use crate::catalog::{
     Column, Constraint, ConstraintKind, Index, IndexSource, Relation, RelationKind, Routine, Schema, UserType,
     UserTypeKind,
 };
-use crate::system::deparse;
 use crate::types::oid;
 use crate::{Severity, SqlError, SqlResult, SqlState, stored, types};
+use planner_binder::deparse::objects as deparse;
 
 /// Most lines of a report, as in PostgreSQL.
 const REPORTED_MAX: usize = 100;

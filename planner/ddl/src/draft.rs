@@ -27,13 +27,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use txn::{Key, KeyRange, Mode, RowWrite};
 
 use super::Ddl;
+use crate::Executor;
 use crate::catalog::registry::{Object, REGISTRY};
 use crate::catalog::{Catalog, Claim, Relation, RelationKind};
-use crate::statement::{Execution, Parsed, Planner, StatementContext};
+use crate::statement::{Execution, Parsed, StatementContext};
 use crate::{Severity, SqlError, SqlResult, SqlState};
 
 /// What a running statement has come to.
@@ -59,8 +61,17 @@ pub(super) struct Draft {
 ///
 /// # Errors
 /// PostgreSQL's, with position where it gives one; 0A000 for what is not supported.
-pub(crate) async fn run(
-    planner: &Arc<Planner>,
+pub fn run<'a>(
+    planner: &'a Arc<Executor>,
+    context: &'a StatementContext,
+    statement: &'a Parsed,
+) -> BoxFuture<'a, SqlResult<Execution>> {
+    // Boxed here, so that the crates above do not compile the future's code.
+    Box::pin(attempt_until_settled(planner, context, statement))
+}
+
+async fn attempt_until_settled(
+    planner: &Arc<Executor>,
     context: &StatementContext,
     statement: &Parsed,
 ) -> SqlResult<Execution> {

@@ -15,8 +15,8 @@ use crate::catalog::{Claim, ConstraintKind, Guarded, Relation, RelationKind, Sch
 use crate::modify::deferred::check_unused;
 use crate::parse::statements;
 use crate::statement::Tag;
-use crate::system::deparse;
 use crate::{SqlError, SqlResult, SqlState};
+use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
     pub(super) async fn drop(

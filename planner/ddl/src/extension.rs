@@ -4,8 +4,8 @@ use sqlparser::ast::CreateExtension;
 
 use super::Ddl;
 use super::names::fold;
+use crate::catalog::system::EXTENSION_NAME;
 use crate::statement::Tag;
-use crate::system::EXTENSION_NAME;
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {

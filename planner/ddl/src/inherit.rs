@@ -13,9 +13,9 @@ use super::names::fold;
 use crate::bind::Purpose;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, Origin, Relation};
 use crate::parse::family;
-use crate::partition::Mapping;
-use crate::system::expression;
 use crate::{SqlError, SqlResult, SqlState, types};
+use planner_binder::deparse::expression;
+use planner_binder::partition::Mapping;
 
 impl Ddl<'_> {
     /// The tables that a new one inherits from, locked.

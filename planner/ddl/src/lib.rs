@@ -8,6 +8,9 @@
 //!   CREATE TABLE …  ─►  Ddl { catalog, draft }  ─►  locked, and as the catalog says?  ─►  the transaction's buffer
 //! ```
 
+// The future of a modifying statement nests down to the shards' locks; the compiler's default is 128.
+#![recursion_limit = "256"]
+
 mod alter_table;
 mod column_type;
 mod comment;
@@ -37,12 +40,18 @@ mod propagate;
 mod rename_type;
 mod role;
 mod routine;
+pub mod scram;
 mod sequence;
 mod settings;
-mod temporary;
+pub mod temporary;
 mod truncate;
 mod validate;
 mod view;
+
+use planner_binder::{bind, bound, domain, eval, stored};
+use planner_executor::{Executor, breath, catalog, modify, statement};
+use planner_parser as parse;
+use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type, function as functions};
 
 use std::sync::Arc;
 
@@ -56,12 +65,10 @@ use crate::bound::Query;
 use crate::catalog::registry::{Kind, Object};
 use crate::catalog::{Catalog, Claim, Guarded, Relation, RelationKind, Schema, acl};
 use crate::parse::{family, statements};
-use crate::statement::{Parsed, Planner, StatementContext, Tag};
-use crate::{Severity, SqlError, SqlResult, SqlState, Type, stored};
+use crate::statement::{Parsed, StatementContext, Tag};
 
-pub(crate) use create_index::{distinct_label, expression_label};
-pub(crate) use draft::run;
-pub(crate) use names::fold;
+pub use draft::run;
+use names::fold;
 
 /// Whether a statement is DDL (and not a session command, a query or DML).
 pub fn is_ddl(statement: &Statement) -> bool {
@@ -98,14 +105,14 @@ pub fn is_ddl(statement: &Statement) -> bool {
 
 /// One running DDL statement.
 pub(crate) struct Ddl<'a> {
-    planner: &'a Arc<Planner>,
+    planner: &'a Arc<Executor>,
     context: &'a StatementContext,
     statement: &'a Parsed,
     draft: Mutex<Draft>,
 }
 
 impl<'a> Ddl<'a> {
-    fn new(planner: &'a Arc<Planner>, context: &'a StatementContext, statement: &'a Parsed) -> Self {
+    fn new(planner: &'a Arc<Executor>, context: &'a StatementContext, statement: &'a Parsed) -> Self {
         Self {
             planner,
             context,

@@ -8,21 +8,11 @@ use sqlparser::tokenizer::Span;
 use super::Ddl;
 use crate::catalog::acl;
 use crate::catalog::{Relation, RelationKind, Schema};
+pub(crate) use crate::parse::fold;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Longest identifier in bytes (PostgreSQL's NAMEDATALEN - 1).
 pub(super) const NAME_BYTES_MAX: usize = 63;
-
-/// An identifier as it is stored: folded to lower case unless quoted, cut at 63 bytes.
-pub(crate) fn fold(ident: &Ident) -> String {
-    let mut name = if ident.quote_style.is_some() {
-        ident.value.clone()
-    } else {
-        ident.value.to_lowercase()
-    };
-    truncate_name(&mut name, NAME_BYTES_MAX);
-    name
-}
 
 fn truncate_name(name: &mut String, bytes_max: usize) {
     if name.len() > bytes_max {

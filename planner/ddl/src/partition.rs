@@ -10,10 +10,10 @@ use crate::catalog::{BoundText, Catalog, ConstraintKind, Origin, Relation};
 use crate::eval::EvalContext;
 use crate::modify::violation::name_table;
 use crate::parse::family::Change;
-use crate::partition::routing::decode;
-use crate::partition::{Bounds, Mapping, Routing};
 use crate::statement::Tag;
 use crate::{SqlError, SqlResult, SqlState};
+use planner_binder::partition::routing::decode;
+use planner_binder::partition::{Bounds, Mapping, Routing};
 
 impl Ddl<'_> {
     pub(super) async fn change_family(
@@ -146,7 +146,7 @@ impl Ddl<'_> {
             parameters: &[],
             outer: &[],
         };
-        let leaves = crate::partition::routing::members(self.catalog(), &Arc::new(table.clone()))?.tables;
+        let leaves = planner_binder::partition::routing::members(self.catalog(), &Arc::new(table.clone()))?.tables;
         for leaf in leaves {
             let mapping = Mapping::between(parent, &leaf);
             self.for_each_row(&leaf, |_, row| {

@@ -13,11 +13,11 @@ use crate::eval::EvalContext;
 use crate::eval::session::FixedSession;
 use crate::modify::program::row_program;
 use crate::modify::violation::name_table;
-use crate::partition::bounds::Bound;
-use crate::partition::routing::{bounds_of, decode};
-use crate::partition::{Bounds, Mapping, Routing};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type, stored, types};
+use planner_binder::partition::bounds::Bound;
+use planner_binder::partition::routing::{bounds_of, decode};
+use planner_binder::partition::{Bounds, Mapping, Routing};
 
 /// Most parts of a partition key, as in PostgreSQL.
 const KEY_PARTS_MAX: usize = 32;
@@ -347,7 +347,7 @@ impl Ddl<'_> {
             &std::sync::Arc::new(parent.clone()),
         )?;
         let Some(routing) = routing else { return Ok(()) };
-        for leaf in crate::partition::routing::members(self.catalog(), &default)?.tables {
+        for leaf in planner_binder::partition::routing::members(self.catalog(), &default)?.tables {
             self.lock_table(&leaf, Mode::AccessExclusive).await?;
             let mapping = Mapping::between(parent, &leaf);
             let context = EvalContext {

@@ -13,8 +13,8 @@ use super::column_type::NewType;
 use super::inherit::inherited;
 use super::names::fold;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, PartitionKeyPart, Relation};
-use crate::system::deparse;
 use crate::{SqlError, SqlResult, SqlState};
+use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
     /// Refuses what may be done to the parent only.

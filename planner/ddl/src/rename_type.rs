@@ -6,8 +6,8 @@ use super::Ddl;
 use crate::bind::{Binder, Purpose};
 use crate::catalog::registry::Object;
 use crate::catalog::{Catalog, FIRST_USER_OID, Relation, RelationKind, Routine, RoutineBody, UserType, UserTypeKind};
-use crate::system::expression;
 use crate::{SqlError, SqlResult, Type, domain, parse, stored, types};
+use planner_binder::deparse::expression;
 
 impl Ddl<'_> {
     /// Writes a type's new name wherever the old one is stored.

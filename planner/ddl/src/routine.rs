@@ -12,18 +12,18 @@ use super::Ddl;
 use super::dependents::Dependent;
 use super::names::{fold, position};
 use crate::bind::{Binder, Purpose};
+use crate::bound::visit::for_each_rel;
 use crate::bound::visit::{for_each_expr, for_each_own_expr};
 use crate::bound::{self, ExprKind, Rel};
 use crate::catalog::acl::ObjectClass;
 use crate::catalog::registry::Object;
 use crate::catalog::{ArgMode, Relation, RelationKind, Routine, RoutineArg, RoutineBody, acl};
 use crate::parse::forms;
-use crate::relational::rewrite::inline::for_each_rel;
-use crate::routine::bind_statements;
 use crate::statement::Tag;
-use crate::system::signature;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type, parse};
+use planner_binder::deparse::signature;
+use planner_executor::routine::bind_statements;
 
 impl Ddl<'_> {
     /// CREATE [OR REPLACE] FUNCTION

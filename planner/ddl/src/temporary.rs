@@ -14,29 +14,12 @@ use txn::{LockName, LockRequest, LockWait, Mode, Transaction, TransactionOptions
 use super::Ddl;
 use super::known_paths::forget_documents;
 use super::names::position;
+use crate::Executor;
 use crate::catalog::acl;
 use crate::catalog::registry::{self, Object};
 use crate::catalog::{Catalog, OnCommit, Relation, RelationKind, Schema, TEMPORARY_PREFIX};
-use crate::eval::SessionView;
-use crate::statement::{Planner, StatementContext};
+use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
-
-impl Catalog {
-    /// Whether a session has temporary tables that COMMIT empties or drops.
-    pub fn has_on_commit(&self, session: &dyn SessionView) -> bool {
-        self.temporary_schema(session).is_some_and(|schema| {
-            self.relations
-                .values()
-                .any(|relation| relation.schema == schema.id && relation.on_commit != OnCommit::PreserveRows)
-        })
-    }
-
-    fn inside(&self, schema: u32) -> impl Iterator<Item = &Arc<Relation>> {
-        self.relations
-            .values()
-            .filter(move |relation| relation.schema == schema)
-    }
-}
 
 impl Ddl<'_> {
     /// Where a new object of this name goes: as [`Ddl::target`] says, or into the session's temporary schema, which is made
@@ -103,62 +86,63 @@ impl Ddl<'_> {
     }
 }
 
-impl Planner {
-    /// What COMMIT does to a session's temporary tables. Says whether it changed the catalog.
-    ///
-    /// # Errors
-    /// What the locks and the writes report.
-    pub fn on_commit_temporary<'a>(&'a self, context: &'a StatementContext) -> BoxFuture<'a, SqlResult<bool>> {
-        on_commit(context).boxed()
-    }
+/// What COMMIT does to a session's temporary tables. Says whether it changed the catalog.
+///
+/// # Errors
+/// What the locks and the writes report.
+pub fn on_commit_temporary(context: &StatementContext) -> BoxFuture<'_, SqlResult<bool>> {
+    on_commit(context).boxed()
+}
 
-    /// Removes a session's temporary objects inside its transaction (DISCARD TEMP).
-    ///
-    /// # Errors
-    /// What the locks and the writes report.
-    pub fn discard_temporary<'a>(&'a self, context: &'a StatementContext) -> BoxFuture<'a, SqlResult<()>> {
-        match context.catalog.temporary_schema(&*context.session) {
-            Some(schema) => discard(&context.transaction, &context.catalog, schema).boxed(),
-            None => std::future::ready(Ok(())).boxed(),
-        }
+/// Removes a session's temporary objects inside its transaction (DISCARD TEMP).
+///
+/// # Errors
+/// What the locks and the writes report.
+pub fn discard_temporary(context: &StatementContext) -> BoxFuture<'_, SqlResult<()>> {
+    match context.catalog.temporary_schema(&*context.session) {
+        Some(schema) => discard(&context.transaction, &context.catalog, schema).boxed(),
+        None => std::future::ready(Ok(())).boxed(),
     }
+}
 
-    /// Sessions that have temporary objects, or had and did not remove them.
-    ///
-    /// # Errors
-    /// What reading the registry reports.
-    pub async fn sessions_with_temporary(&self) -> SqlResult<Vec<u32>> {
-        let catalog = self.catalog().await?;
-        Ok(catalog.temporary.keys().map(|session| *session as u32).collect())
-    }
+/// Sessions that have temporary objects, or had and did not remove them.
+///
+/// # Errors
+/// What reading the registry reports.
+pub async fn sessions_with_temporary(executor: &Executor) -> SqlResult<Vec<u32>> {
+    let catalog = executor.catalog().await?;
+    Ok(catalog.temporary.keys().map(|session| *session as u32).collect())
+}
 
-    /// Removes the temporary objects of sessions that have ended.
-    ///
-    /// # Errors
-    /// What the locks, the writes and the commit report.
-    pub fn drop_temporary<'a>(&'a self, has_ended: &'a (dyn Fn(u32) -> bool + Sync)) -> BoxFuture<'a, SqlResult<()>> {
-        self.drop_schemas(has_ended).boxed()
-    }
+/// Removes the temporary objects of sessions that have ended.
+///
+/// # Errors
+/// What the locks, the writes and the commit report.
+pub fn drop_temporary<'a>(
+    executor: &'a Executor,
+    has_ended: &'a (dyn Fn(u32) -> bool + Sync),
+) -> BoxFuture<'a, SqlResult<()>> {
+    drop_schemas(executor, has_ended).boxed()
+}
 
-    async fn drop_schemas(&self, has_ended: &(dyn Fn(u32) -> bool + Sync)) -> SqlResult<()> {
-        let catalog = self.catalog().await?;
-        let ended = catalog
-            .temporary
-            .iter()
-            .filter(|(session, _)| has_ended(**session as u32));
-        let schemas: Vec<&Schema> = ended.filter_map(|(_, id)| catalog.schemas.get(id)).collect();
-        if schemas.is_empty() {
-            return Ok(());
-        }
-        let transaction = self.node.begin(TransactionOptions::default());
-        transaction.begin_statement(true).await?;
-        for schema in schemas {
-            discard(&transaction, &catalog, schema).await?;
-            registry::remove(&transaction, &Object::Schema(schema.clone()))?;
-        }
-        transaction.commit().await?;
-        Ok(())
+async fn drop_schemas(executor: &Executor, has_ended: &(dyn Fn(u32) -> bool + Sync)) -> SqlResult<()> {
+    let catalog = executor.catalog().await?;
+    let ended = catalog
+        .temporary
+        .iter()
+        .filter(|(session, _)| has_ended(**session as u32));
+    let schemas: Vec<&Schema> = ended.filter_map(|(_, id)| catalog.schemas.get(id)).collect();
+    if schemas.is_empty() {
+        return Ok(());
     }
+    let transaction = executor.node.begin(TransactionOptions::default());
+    transaction.begin_statement(true).await?;
+    for schema in schemas {
+        discard(&transaction, &catalog, schema).await?;
+        registry::remove(&transaction, &Object::Schema(schema.clone()))?;
+    }
+    transaction.commit().await?;
+    Ok(())
 }
 
 async fn on_commit(context: &StatementContext) -> SqlResult<bool> {

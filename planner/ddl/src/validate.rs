@@ -18,8 +18,8 @@ use crate::modify::program::{TableProgram, row_program};
 use crate::modify::violation::{describe_values, name_table};
 use crate::modify::writer::Writer;
 use crate::modify::{derive, index};
-use crate::system::deparse::index_keys;
 use crate::{SqlError, SqlResult, SqlState, domain, stored, types};
+use planner_binder::deparse::objects::index_keys;
 
 impl Ddl<'_> {
     pub(super) fn eval_context(&self) -> EvalContext<'_> {

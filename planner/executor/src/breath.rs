@@ -12,7 +12,7 @@ const BREATH: Duration = Duration::from_millis(2);
 const ROWS_PER_LOOK: u32 = 64;
 
 /// Keeps the time of a loop over rows.
-pub(crate) struct Breath {
+pub struct Breath {
     cancel: CancellationToken,
     last: Instant,
     rows: u32,
@@ -20,7 +20,7 @@ pub(crate) struct Breath {
 
 impl Breath {
     /// Begins now.
-    pub(crate) fn new(cancel: &CancellationToken) -> Breath {
+    pub fn new(cancel: &CancellationToken) -> Breath {
         Breath {
             cancel: cancel.clone(),
             last: Instant::now(),
@@ -32,7 +32,7 @@ impl Breath {
     ///
     /// # Errors
     /// 57014 if the statement was cancelled.
-    pub(crate) async fn after_row(&mut self) -> SqlResult<()> {
+    pub async fn after_row(&mut self) -> SqlResult<()> {
         self.rows += 1;
         if self.rows < ROWS_PER_LOOK {
             return Ok(());

@@ -23,7 +23,7 @@ struct Threads {
 static THREADS: OnceLock<Option<Threads>> = OnceLock::new();
 
 /// Runs a task on the threads of queries; among the others, if the system gives no more threads.
-pub(crate) fn spawn<F>(work: F) -> JoinHandle<F::Output>
+pub fn spawn<F>(work: F) -> JoinHandle<F::Output>
 where
     F: Future<Output: Send + 'static> + Send + 'static,
 {

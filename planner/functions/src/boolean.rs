@@ -1,12 +1,12 @@
 //! Boolean functions and conversions.
 
-use crate::functions::Function;
-use crate::functions::call::{binary, unary};
-use crate::functions::define::scalar;
+use crate::Function;
+use crate::call::{binary, unary};
+use crate::define::scalar;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     // The operators AND, OR and NOT are expressions of their own; these are the aggregates' helpers.
     scalar(2515, "booland_statefunc", &[BOOL, BOOL], BOOL, |_, a| binary(|x: bool, y: bool| x && y, a)),
     scalar(2516, "boolor_statefunc", &[BOOL, BOOL], BOOL, |_, a| binary(|x: bool, y: bool| x || y, a)),

@@ -1,52 +1,8 @@
 //! Casts: which type converts to which, how, and when without being asked, as in `pg_cast`.
 
-use super::{Function, by_oid};
+pub use planner_types::function::{Cast, CastContext, CastMethod};
+
 use crate::types::oid::*;
-
-/// When a cast is applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CastContext {
-    /// Anywhere.
-    Implicit,
-    /// In assignments to a column, and explicitly.
-    Assignment,
-    /// Only where written.
-    Explicit,
-}
-
-/// How a cast converts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CastMethod {
-    /// By this function; one with further arguments takes the modifier, and whether the cast is explicit.
-    Function(u32),
-    /// The value is taken as it is.
-    Binary,
-    /// Through its text.
-    Text,
-}
-
-/// A cast.
-#[derive(Clone, Copy, Debug)]
-pub struct Cast {
-    /// Source type.
-    pub source: u32,
-    /// Target type.
-    pub target: u32,
-    /// How.
-    pub method: CastMethod,
-    /// When.
-    pub context: CastContext,
-}
-
-impl Cast {
-    /// The converting function, if there is one.
-    pub fn function(&self) -> Option<&'static Function> {
-        match self.method {
-            CastMethod::Function(oid) => by_oid(oid),
-            CastMethod::Binary | CastMethod::Text => None,
-        }
-    }
-}
 
 const fn by(source: u32, target: u32, function: u32, context: CastContext) -> Cast {
     Cast {

@@ -6,12 +6,11 @@ use super::call::binary;
 use super::define::scalar;
 use super::value::Oid;
 use super::{CallContext, Function, compare};
-use crate::catalog::user_type::labels;
 use crate::types::oid::*;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3508, "enum_eq", &[ANYENUM, ANYENUM], BOOL, |_, a| binary(|x: Oid, y: Oid| x == y, a)),
     scalar(3509, "enum_ne", &[ANYENUM, ANYENUM], BOOL, |_, a| binary(|x: Oid, y: Oid| x != y, a)),
     scalar(3510, "enum_lt", &[ANYENUM, ANYENUM], BOOL, |_, a| binary(|x: Oid, y: Oid| x < y, a)),
@@ -43,7 +42,7 @@ fn enum_type(context: &CallContext<'_>) -> SqlResult<Type> {
 }
 
 fn edge(context: &mut CallContext<'_>, _args: &[Datum], edge: Edge) -> SqlResult<Datum> {
-    let labels = labels(enum_type(context)?.oid, context.session)?;
+    let labels = context.session.enum_labels(enum_type(context)?.oid)?;
     let found = match edge {
         Edge::First => labels.first(),
         Edge::Last => labels.last(),
@@ -60,7 +59,9 @@ fn range(context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Datum> {
         _ => None,
     };
     let (lower, upper) = (bound(0).unwrap_or(0), bound(1).unwrap_or(u32::MAX));
-    let values = labels(ty.oid, context.session)?
+    let values = context
+        .session
+        .enum_labels(ty.oid)?
         .into_iter()
         .filter(|(number, _)| (lower..=upper).contains(number))
         .map(|(number, _)| Datum::Oid(number))

@@ -11,14 +11,15 @@ use std::sync::Arc;
 use storage::Datum;
 use test_each_file::test_each_path;
 
-use crate::eval::session::FixedSession;
-use crate::functions::{self, Body, CallContext, CallTypes, CastMethod, Function};
+use crate::types::session::FixedSession;
 use crate::types::{self, Style, oid};
+use crate::{self as functions, Body, CallContext, CallTypes, CastMethod, Function};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
-test_each_path! { in "planner/src/testscripts/functions" as recorded => run }
+test_each_path! { in "planner/functions/src/testscripts/functions" as recorded => run }
 
 fn run(path: &std::path::Path) {
+    crate::install();
     let script = std::fs::read_to_string(path).expect("script is readable");
     let mut session = FixedSession::default();
     let mut failures = String::new();
@@ -365,6 +366,7 @@ fn fits(parameters: &[u32], arguments: &[Value]) -> bool {
 /// Every operator and cast that names a function finds it, and no OID stands for two functions.
 #[test]
 fn tables_are_consistent() {
+    crate::install();
     let mut seen = std::collections::HashSet::new();
     for function in functions::all() {
         assert!(seen.insert(function.oid), "{function:?} has the OID of another");
@@ -397,4 +399,17 @@ fn settings_are_refused_when_wrong() {
     assert!(Style::default().set("IntervalStyle", "verbose").is_none());
     let error: SqlError = types::input(Type::INT4, "x", &FixedSession::default()).expect_err("no number");
     assert_eq!(error.code(), SqlState::INVALID_TEXT_REPRESENTATION);
+}
+
+#[test]
+fn what_is_there_is_not_said_to_be_missing() {
+    crate::install();
+    for (_, types, functions) in crate::lacking::LACKING {
+        for name in types.split_ascii_whitespace() {
+            assert!(crate::types::lookup_name(name).is_none(), "type {name}");
+        }
+        for name in functions.split_ascii_whitespace() {
+            assert!(crate::by_name(name).is_empty(), "function {name}");
+        }
+    }
 }

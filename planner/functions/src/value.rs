@@ -7,7 +7,7 @@ use bytes::Bytes;
 use storage::{Array, Datum, Interval, Jsonb, Numeric};
 
 use crate::SqlResult;
-use crate::types::error::mismatch;
+use crate::types::invalid::mismatch;
 
 /// Days since 2000-01-01.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -32,23 +32,23 @@ const CONSTRAINT: &str = "constraint";
 const OWNER: &str = "owner";
 
 /// The schema a relation is moved to, if a new name stands for one.
-pub(crate) fn new_schema(name: &ObjectName) -> Option<Ident> {
+pub fn new_schema(name: &ObjectName) -> Option<Ident> {
     marked(name, SCHEMA)?.first()?.as_ident().cloned()
 }
 
 /// Whether a default stands for how a column is stored, which is accepted and has no effect.
-pub(crate) fn is_storage(value: &Expr) -> bool {
+pub fn is_storage(value: &Expr) -> bool {
     matches!(value, Expr::Function(function) if internal(&function.name) == Some(STORAGE))
 }
 
 /// The constraint and the table that a commented name stands for.
-pub(crate) fn constraint_of(name: &ObjectName) -> Option<(Ident, ObjectName)> {
+pub fn constraint_of(name: &ObjectName) -> Option<(Ident, ObjectName)> {
     let (constraint, table) = marked(name, CONSTRAINT)?.split_first()?;
     Some((constraint.as_ident()?.clone(), ObjectName(table.to_vec())))
 }
 
 /// Whether a default stands for closing a column, or opening it.
-pub(crate) fn closed(value: &Expr) -> Option<bool> {
+pub fn closed(value: &Expr) -> Option<bool> {
     let Expr::Function(function) = value else { return None };
     match internal(&function.name)? {
         CLOSED => Some(true),
@@ -58,7 +58,7 @@ pub(crate) fn closed(value: &Expr) -> Option<bool> {
 }
 
 /// The new owner and the type that the name of an altered type stands for.
-pub(crate) fn type_owner(name: &ObjectName) -> Option<(Ident, ObjectName)> {
+pub fn type_owner(name: &ObjectName) -> Option<(Ident, ObjectName)> {
     let (role, name) = marked(name, OWNER)?.split_first()?;
     Some((role.as_ident()?.clone(), ObjectName(name.to_vec())))
 }

@@ -315,7 +315,7 @@ fn sort_options(tokens: &mut [TokenWithSpan], from: usize, to: usize) {
 
 #[cfg(test)]
 mod tests {
-    use crate::parse::parse;
+    use crate::parse;
 
     #[test]
     fn sequence_options_stand_in_any_order() {

@@ -18,7 +18,7 @@ use super::lexer::is_keyword;
 type Parse<T> = Result<T, ParserError>;
 
 /// The value of an option that is DEFAULT.
-pub(crate) const DEFAULT: &str = "\u{1}default";
+pub const DEFAULT: &str = "\u{1}default";
 
 /// A statement about a database, if one begins here.
 pub(super) fn statement(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {

@@ -12,7 +12,7 @@ const DEFAULT: &str = "\u{1}default";
 const FOR: &str = "\u{1}for";
 
 /// The roles and the schemas of a changed default, if the schemas of a GRANT stand for one.
-pub(crate) fn of_schemas(schemas: &[ObjectName]) -> Option<(Vec<&Ident>, Vec<ObjectName>)> {
+pub fn of_schemas(schemas: &[ObjectName]) -> Option<(Vec<&Ident>, Vec<ObjectName>)> {
     let (first, rest) = schemas.split_first()?;
     if first.0.first()?.as_ident()?.value != DEFAULT {
         return None;

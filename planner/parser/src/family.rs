@@ -19,7 +19,7 @@ const INHERITED: &str = "\u{1}inherited";
 
 /// What an ALTER TABLE does to a table's family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub enum Change {
     /// ATTACH PARTITION
     Attach,
     /// DETACH PARTITION
@@ -38,7 +38,7 @@ const CHANGES: [(&str, Change); 4] = [
 ];
 
 /// The change that the name of a CREATE TABLE stands for, and the name itself.
-pub(crate) fn change_of(name: &ObjectName) -> Option<(Change, ObjectName)> {
+pub fn change_of(name: &ObjectName) -> Option<(Change, ObjectName)> {
     let (ObjectNamePart::Identifier(first), rest) = name.0.split_first()? else {
         return None;
     };
@@ -47,7 +47,7 @@ pub(crate) fn change_of(name: &ObjectName) -> Option<(Change, ObjectName)> {
 }
 
 /// Whether a column's type is its parent's.
-pub(crate) fn is_inherited(ty: &DataType) -> bool {
+pub fn is_inherited(ty: &DataType) -> bool {
     let DataType::Custom(name, _) = ty else { return false };
     matches!(name.0.as_slice(), [part] if part.as_ident().is_some_and(|ident| ident.value == INHERITED))
 }

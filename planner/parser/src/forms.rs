@@ -33,42 +33,42 @@ use super::lexer::internal_name;
 pub(super) type Parse<T> = Result<T, ParserError>;
 
 /// Name of the subscript part of an assignment's target.
-pub(crate) const SUBSCRIPT: &str = "\u{1}subscript";
+pub const SUBSCRIPT: &str = "\u{1}subscript";
 /// Name of a slice inside [`SUBSCRIPT`].
 pub(crate) const SLICE: &str = "\u{1}slice";
 /// Stands for an absent slice bound.
-pub(crate) const ABSENT: &str = "\u{1}absent";
+pub const ABSENT: &str = "\u{1}absent";
 /// Name of an ON CONFLICT target list.
-pub(crate) const CONFLICT: &str = "\u{1}conflict";
+pub const CONFLICT: &str = "\u{1}conflict";
 /// Name of an ON CONFLICT index predicate.
-pub(crate) const WHERE: &str = "\u{1}where";
+pub const WHERE: &str = "\u{1}where";
 /// Name of ROWS FROM.
-pub(crate) const ROWS_FROM: &str = "\u{1}rows from";
+pub const ROWS_FROM: &str = "\u{1}rows from";
 /// Stands for the star in `(row).*`.
-pub(crate) const STAR: &str = "\u{1}star";
+pub const STAR: &str = "\u{1}star";
 /// First part of the alias of a USING list.
-pub(crate) const USING_ALIAS: &str = "\u{1}as";
+pub const USING_ALIAS: &str = "\u{1}as";
 /// The one value of a MERGE's `INSERT DEFAULT VALUES`.
-pub(crate) const DEFAULT_VALUES: &str = "\u{1}default values";
+pub const DEFAULT_VALUES: &str = "\u{1}default values";
 /// First column of a MERGE's `INSERT OVERRIDING SYSTEM VALUE`.
-pub(crate) const OVERRIDING_SYSTEM: &str = "\u{1}overriding system";
+pub const OVERRIDING_SYSTEM: &str = "\u{1}overriding system";
 /// First column of a MERGE's `INSERT OVERRIDING USER VALUE`.
-pub(crate) const OVERRIDING_USER: &str = "\u{1}overriding user";
+pub const OVERRIDING_USER: &str = "\u{1}overriding user";
 /// First part of the name of a table that is read or changed without its descendants.
-pub(crate) const ONLY: &str = "\u{1}only";
+pub const ONLY: &str = "\u{1}only";
 /// What the new name of a function begins with that is to be commented on.
-pub(crate) const COMMENT: &str = "\u{1}comment ";
+pub const COMMENT: &str = "\u{1}comment ";
 /// Name of the WITH item that stands for SEARCH DEPTH FIRST of the one before it.
-pub(crate) const SEARCH_DEPTH: &str = "\u{1}search depth";
+pub const SEARCH_DEPTH: &str = "\u{1}search depth";
 /// As [`SEARCH_DEPTH`], BREADTH FIRST.
-pub(crate) const SEARCH_BREADTH: &str = "\u{1}search breadth";
+pub const SEARCH_BREADTH: &str = "\u{1}search breadth";
 /// Name of the WITH item that stands for CYCLE of the one before it.
-pub(crate) const CYCLE: &str = "\u{1}cycle";
+pub const CYCLE: &str = "\u{1}cycle";
 /// Alias of a function with a column definition list and no alias.
-pub(crate) const NO_ALIAS: &str = "\u{1}no alias";
+pub const NO_ALIAS: &str = "\u{1}no alias";
 
 /// Whether a table's name says ONLY, and the name itself.
-pub(crate) fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
+pub fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
     match name.0.split_first() {
         Some((ObjectNamePart::Identifier(first), rest)) if first.value == ONLY => (true, rest),
         _ => (false, &name.0),
@@ -101,7 +101,7 @@ pub(super) fn call_of(name: &str, span: Span, args: Vec<Expr>) -> Expr {
 }
 
 /// The name of an internal call, without its mark.
-pub(crate) fn internal(name: &ObjectName) -> Option<&str> {
+pub fn internal(name: &ObjectName) -> Option<&str> {
     match name.0.as_slice() {
         [part] => part.as_ident()?.value.strip_prefix('\u{1}'),
         _ => None,
@@ -157,7 +157,7 @@ pub(crate) fn operator_name(token: &Token) -> Option<&str> {
 }
 
 /// Name of a binary operator as PostgreSQL's catalog has it.
-pub(crate) fn binary_operator_name(op: &BinaryOperator) -> Option<&str> {
+pub fn binary_operator_name(op: &BinaryOperator) -> Option<&str> {
     use BinaryOperator as B;
     Some(match op {
         B::Plus => "+",

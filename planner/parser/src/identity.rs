@@ -20,7 +20,8 @@ const DROP_EXPRESSION: &str = "drop expression";
 const SET_IDENTITY: &str = "set identity";
 
 /// What becomes of a column whose values come from a sequence or an expression.
-pub(crate) enum Change {
+#[allow(missing_docs, reason = "the clauses of their names")]
+pub enum Change {
     DropIdentity {
         if_exists: bool,
     },
@@ -34,7 +35,7 @@ pub(crate) enum Change {
 }
 
 /// The change that a default stands for.
-pub(crate) fn change_of(value: &Expr) -> SqlResult<Option<Change>> {
+pub fn change_of(value: &Expr) -> SqlResult<Option<Change>> {
     let Expr::Function(function) = value else {
         return Ok(None);
     };

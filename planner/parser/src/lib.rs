@@ -14,26 +14,28 @@
 //! Limits: nesting is bounded by [`DEPTH_MAX`] and by the stack the parser may grow to, beyond is 54001. A literal may be
 //! as long as the text.
 
-pub(crate) mod alter;
+pub mod alter;
 mod arrange;
 mod balance;
 mod columns;
-pub(crate) mod database;
-pub(crate) mod defaults;
+pub mod database;
+pub mod defaults;
 mod dialect;
 mod errors;
-pub(crate) mod family;
-pub(crate) mod forms;
+pub mod family;
+pub mod forms;
 mod grammar;
-pub(crate) mod identity;
+pub mod identity;
 mod infix;
 pub mod lexer;
-pub(crate) mod like;
+pub mod like;
 mod merge;
+mod names;
 mod rewrite;
-pub(crate) mod roles;
+pub mod roles;
 mod special;
-pub(crate) mod statements;
+mod statement;
+pub mod statements;
 mod traversal;
 mod unsupported;
 
@@ -42,12 +44,14 @@ use std::sync::Arc;
 use sqlparser::parser::{Parser, ParserOptions};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use crate::statement::Parsed;
-use crate::{SqlResult, SqlState};
 use dialect::CambiumDialect;
+pub use names::fold;
+pub use planner_types::is_reserved;
+use planner_types::{self as types, SqlError, SqlResult, SqlState};
+pub use statement::Parsed;
 
 /// Option by which WITH NO DATA of a materialized view is known.
-pub(crate) const NO_DATA: &str = "no data";
+pub const NO_DATA: &str = "no data";
 
 /// Deepest nesting of expressions and queries.
 pub const DEPTH_MAX: usize = 3000;
@@ -98,7 +102,7 @@ pub fn parse(sql: &str) -> SqlResult<Vec<Parsed>> {
 ///
 /// # Errors
 /// As [`parse()`]; 42601 if a range is no literal, or a parameter may not stand there.
-pub(crate) fn parse_with_parameters(sql: &str, literals: &[(usize, usize)]) -> SqlResult<Parsed> {
+pub fn parse_with_parameters(sql: &str, literals: &[(usize, usize)]) -> SqlResult<Parsed> {
     let no_literal = || crate::SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at a literal");
     let mut tokens: Vec<TokenWithSpan> = Vec::new();
     let mut literals = literals.iter().enumerate().peekable();
@@ -218,158 +222,8 @@ fn shifted(token: &TokenWithSpan, origin: Location) -> TokenWithSpan {
 }
 
 /// Too deep nesting, as PostgreSQL says it.
-pub(crate) fn too_deep() -> crate::SqlError {
+pub fn too_deep() -> crate::SqlError {
     crate::SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded").hint(
         "Increase the configuration parameter \"max_stack_depth\" (currently 2048kB), after ensuring the platform's stack depth limit is adequate.",
     )
-}
-
-/// Whether a word may only be an identifier in quotes (PostgreSQL's reserved and type-or-function keywords).
-pub fn is_reserved(word: &str) -> bool {
-    const RESERVED: &[&str] = &[
-        "all",
-        "analyse",
-        "analyze",
-        "and",
-        "any",
-        "array",
-        "as",
-        "asc",
-        "asymmetric",
-        "authorization",
-        "between",
-        "bigint",
-        "binary",
-        "bit",
-        "boolean",
-        "both",
-        "case",
-        "cast",
-        "char",
-        "character",
-        "check",
-        "coalesce",
-        "collate",
-        "collation",
-        "column",
-        "concurrently",
-        "constraint",
-        "create",
-        "cross",
-        "current_catalog",
-        "current_date",
-        "current_role",
-        "current_schema",
-        "current_time",
-        "current_timestamp",
-        "current_user",
-        "dec",
-        "decimal",
-        "default",
-        "deferrable",
-        "desc",
-        "distinct",
-        "do",
-        "else",
-        "end",
-        "except",
-        "exists",
-        "extract",
-        "false",
-        "fetch",
-        "float",
-        "for",
-        "foreign",
-        "freeze",
-        "from",
-        "full",
-        "grant",
-        "greatest",
-        "group",
-        "grouping",
-        "having",
-        "ilike",
-        "in",
-        "initially",
-        "inner",
-        "inout",
-        "int",
-        "integer",
-        "intersect",
-        "interval",
-        "into",
-        "is",
-        "isnull",
-        "join",
-        "lateral",
-        "leading",
-        "least",
-        "left",
-        "like",
-        "limit",
-        "localtime",
-        "localtimestamp",
-        "national",
-        "natural",
-        "nchar",
-        "none",
-        "normalize",
-        "not",
-        "notnull",
-        "null",
-        "nullif",
-        "numeric",
-        "offset",
-        "on",
-        "only",
-        "or",
-        "order",
-        "out",
-        "outer",
-        "overlaps",
-        "overlay",
-        "placing",
-        "position",
-        "precision",
-        "primary",
-        "real",
-        "references",
-        "returning",
-        "right",
-        "row",
-        "select",
-        "session_user",
-        "setof",
-        "similar",
-        "smallint",
-        "some",
-        "substring",
-        "symmetric",
-        "table",
-        "tablesample",
-        "then",
-        "time",
-        "timestamp",
-        "to",
-        "trailing",
-        "treat",
-        "trim",
-        "true",
-        "union",
-        "unique",
-        "user",
-        "using",
-        "values",
-        "varchar",
-        "variadic",
-        "verbose",
-        "when",
-        "where",
-        "window",
-        "with",
-        "xmlattributes",
-        "xmlconcat",
-        "xmlelement",
-    ];
-    RESERVED.binary_search(&word).is_ok()
 }

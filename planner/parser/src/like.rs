@@ -12,7 +12,7 @@ use super::lexer::is_keyword;
 const LIKE: &str = "\u{1}like";
 
 /// The table and the options of a column that stands for LIKE.
-pub(crate) fn source(definition: &ColumnDef) -> Option<(&ObjectName, Vec<(bool, String)>)> {
+pub fn source(definition: &ColumnDef) -> Option<(&ObjectName, Vec<(bool, String)>)> {
     match &definition.data_type {
         DataType::Custom(name, modifiers) if definition.name.value == LIKE => {
             let options = modifiers.iter().map(|modifier| {

@@ -5,18 +5,18 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::lexer::is_keyword;
 use super::rewrite::internal_token;
-use crate::system::deparse::quote_ident;
+use crate::types::quote_ident;
 
 /// The role in whose name the settings of a database are changed.
-pub(crate) const OF_DATABASE: &str = "\u{1}database";
+pub const OF_DATABASE: &str = "\u{1}database";
 /// The role in whose name REASSIGN OWNED and DROP OWNED are read.
-pub(crate) const OWNED: &str = "\u{1}owned";
+pub const OWNED: &str = "\u{1}owned";
 /// The setting that stands for REASSIGN OWNED.
-pub(crate) const REASSIGN: &str = "\u{1}reassign";
+pub const REASSIGN: &str = "\u{1}reassign";
 /// The setting that stands for DROP OWNED.
 const DROP: &str = "\u{1}drop";
 /// The setting that stands for the owner of a database.
-pub(crate) const OWNER: &str = "\u{1}owner";
+pub const OWNER: &str = "\u{1}owner";
 
 /// Writes statements about users and groups as statements about roles.
 pub(super) fn rewrite(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {

@@ -35,7 +35,7 @@ const REFRESH_CONCURRENTLY: &str = "refresh concurrently";
 const RESTART: &str = "restart";
 
 /// Whether a domain's constraint stands for NOT NULL.
-pub(crate) fn is_domain_not_null(expr: &Expr) -> bool {
+pub fn is_domain_not_null(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if internal(&function.name) == Some(DOMAIN_NOT_NULL))
 }
 
@@ -88,7 +88,7 @@ fn refresh(parser: &mut Parser<'_>) -> Parse<Statement> {
 }
 
 /// The materialized view that a DROP stands for refreshing, and whether CONCURRENTLY.
-pub(crate) fn refreshed(names: &[ObjectName]) -> Option<(ObjectName, bool)> {
+pub fn refreshed(names: &[ObjectName]) -> Option<(ObjectName, bool)> {
     let [name] = names else { return None };
     let (first, rest) = name.0.split_first()?;
     match first.as_ident()?.value.strip_prefix('\u{1}')? {
@@ -223,7 +223,7 @@ fn alter_sequence(parser: &mut Parser<'_>) -> Parse<Statement> {
 }
 
 /// Whether the name of a CREATE SEQUENCE says that it is an ALTER SEQUENCE: the name without the mark.
-pub(crate) fn altered_sequence(name: &ObjectName) -> Option<ObjectName> {
+pub fn altered_sequence(name: &ObjectName) -> Option<ObjectName> {
     match name.0.split_first() {
         Some((ObjectNamePart::Identifier(first), rest)) if first.value.strip_prefix('\u{1}') == Some(ALTER) => {
             Some(ObjectName(rest.to_vec()))
@@ -233,7 +233,7 @@ pub(crate) fn altered_sequence(name: &ObjectName) -> Option<ObjectName> {
 }
 
 /// The argument of RESTART [WITH n], if an option's value stands for it.
-pub(crate) fn restart(value: &Expr) -> Option<Option<&Expr>> {
+pub fn restart(value: &Expr) -> Option<Option<&Expr>> {
     let Expr::Function(function) = value else { return None };
     if internal(&function.name) != Some(RESTART) {
         return None;

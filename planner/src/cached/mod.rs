@@ -33,6 +33,8 @@ use crate::{SqlError, types};
 use lift::{Fit, Lifter, Positions};
 use shape::{Literal, Shape};
 
+pub use planner_executor::session::CacheCounts;
+
 /// Entries of the cache.
 pub const ENTRY_COUNT_MAX: usize = PART_COUNT * PART_ENTRY_COUNT_MAX;
 /// Maps the entries are spread over, so that sessions seldom meet at one lock.
@@ -95,17 +97,6 @@ enum Known {
 struct Entry {
     known: Known,
     is_used: AtomicBool,
-}
-
-/// How often the cache helped.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct CacheCounts {
-    /// Plans found.
-    pub hits: u64,
-    /// Statements that were bound anew.
-    pub misses: u64,
-    /// Entries now.
-    pub entries: u64,
 }
 
 /// The plans of a node.

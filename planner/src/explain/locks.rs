@@ -19,7 +19,7 @@ use txn::{CommitPlan, Isolation, RehearsedLock};
 
 use crate::bound::visit::{for_each_expr, for_each_input, for_each_own_expr};
 use crate::bound::{ExprKind, Rel};
-use crate::statement::{Execution, Plan, Planner, Prepared, StatementContext};
+use crate::statement::{DataPlan, Execution, Planner, Prepared, StatementContext};
 use crate::system::{lock_name, mode_name};
 use crate::{SqlError, SqlResult};
 
@@ -68,7 +68,7 @@ impl LockReport {
         context: &StatementContext,
         prepared: &Prepared,
     ) -> SqlResult<LockReport> {
-        check_rehearsable(&prepared.plan)?;
+        check_rehearsable(prepared.data_plan())?;
         let transaction = &context.transaction;
         let mark = transaction.savepoint();
         transaction.begin_rehearsal();
@@ -178,12 +178,12 @@ async fn run(planner: &Arc<Planner>, context: &StatementContext, prepared: &Prep
     Ok(())
 }
 
-fn check_rehearsable(plan: &Plan) -> SqlResult<()> {
+fn check_rehearsable(plan: Option<&DataPlan>) -> SqlResult<()> {
     match plan {
-        Plan::Query(planned) => check_effects(&planned.query.rel),
-        Plan::ModifyWithin(_, query) => check_effects(&query.rel),
-        Plan::Modify(_, modify, _) => check_effects(&Rel::Modify(Box::new((**modify).clone()))),
-        Plan::Ddl(_) | Plan::Explain(_) => Err(SqlError::unsupported("EXPLAIN (LOCKS) of a utility statement")
+        Some(DataPlan::Query(planned)) => check_effects(&planned.query.rel),
+        Some(DataPlan::ModifyWithin(_, query)) => check_effects(&query.rel),
+        Some(DataPlan::Modify(_, modify, _)) => check_effects(&Rel::Modify(Box::new((**modify).clone()))),
+        None => Err(SqlError::unsupported("EXPLAIN (LOCKS) of a utility statement")
             .hint("Run it, and look at pg_locks from another session before COMMIT.")),
     }
 }

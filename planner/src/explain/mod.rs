@@ -10,11 +10,8 @@
 //! that runs.
 
 mod cost;
-pub(crate) mod deparse;
 mod json;
 mod locks;
-pub(crate) mod names;
-pub(crate) mod node;
 mod nodes;
 pub(crate) mod options;
 mod show;
@@ -25,6 +22,7 @@ use std::time::Instant;
 
 use futures::StreamExt;
 use parking_lot::Mutex;
+use planner_executor::explain::{Observer, node};
 use sqlparser::ast::{CreateTable, CreateView, Statement};
 use storage::Datum;
 
@@ -41,7 +39,7 @@ use crate::relational::operators::modify::ModifyPlan;
 use crate::relational::plan::Plan as RelationalPlan;
 use crate::relational::scope::plan_noted;
 use crate::relational::{QueryPlan, QueryScope};
-use crate::statement::{Parsed, Plan, PlannedQuery, Planner, Prepared, ResultColumn, StatementContext};
+use crate::statement::{DataPlan, Parsed, Plan, PlannedQuery, Planner, Prepared, ResultColumn, StatementContext};
 use crate::types::calendar::from_unix_ms;
 use crate::types::to_text;
 use crate::{SqlError, SqlResult, SqlState, Type, eval};
@@ -135,12 +133,12 @@ impl Explain {
             plans: Mutex::default(),
         });
         let started = Instant::now();
-        let plan = match &*self.statement.plan {
-            Plan::Query(PlannedQuery { query, .. }) | Plan::ModifyWithin(_, query) => {
+        let plan = match self.statement.data_plan() {
+            Some(DataPlan::Query(PlannedQuery { query, .. })) | Some(DataPlan::ModifyWithin(_, query)) => {
                 observer.plan(&query.rel, &ids(query))?.plan
             }
-            Plan::Modify(_, modify, _) => observer.modify_plan(modify),
-            Plan::Ddl(_) | Plan::Explain(_) => {
+            Some(DataPlan::Modify(_, modify, _)) => modify_plan(modify),
+            None => {
                 return Err(SqlError::new(
                     SqlState::SYNTAX_ERROR,
                     "this statement cannot be explained",
@@ -153,9 +151,9 @@ impl Explain {
         };
         if self.options.analyze {
             let started = Instant::now();
-            let scope = planner.scope(context).0.observed(observer.clone());
-            match &*self.statement.plan {
-                Plan::Modify(_, modify, _) => {
+            let scope = planner.scope(context).observed(observer.clone());
+            match self.statement.data_plan() {
+                Some(DataPlan::Modify(_, modify, _)) => {
                     let outcome = modify::run(planner, context, modify, &scope).await?;
                     let measure = plan.described().map(|node| node.measure.clone()).unwrap_or_default();
                     measure.add_run(outcome.returning.len() as u64, started.elapsed().as_nanos() as u64);
@@ -232,86 +230,69 @@ async fn drain(scope: &QueryScope, plan: &Arc<dyn RelationalPlan>) -> SqlResult<
     Ok(())
 }
 
-/// Plans the queries of a statement under EXPLAIN, and keeps the plans that data-modifying statements ran.
-pub struct Observer {
-    session: Arc<dyn SessionView>,
-    verbose: bool,
-    /// Plans by where their relation stands.
-    plans: Mutex<Vec<(usize, Arc<dyn RelationalPlan>)>>,
+/// The step that stands for a data-modifying statement at the top.
+fn modify_plan(modify: &Arc<Modify>) -> Arc<dyn RelationalPlan> {
+    let (kind, details, removes) = modify_description(modify);
+    let layout = eval::Layout::new(modify.returned().iter().map(|(column, _)| column.id));
+    let width = layout.width() * 32;
+    let plan = ModifyPlan {
+        modify: modify.clone(),
+        layout,
+    };
+    let node = Node {
+        kind,
+        details,
+        removes,
+        rows: 0.0,
+        width,
+        output: Vec::new(),
+        subplans: Mutex::default(),
+        measure: Arc::<Measure>::default(),
+    };
+    DescribedPlan::wrap(Arc::new(plan), node)
 }
 
-impl Observer {
-    /// Plans a query with notes, and keeps the plan.
-    pub(crate) fn plan(&self, rel: &Rel, columns: &[ColumnId]) -> SqlResult<QueryPlan> {
-        let plan = plan_noted(rel, columns, &*self.session, self.verbose)?;
-        self.plans.lock().push((node::address(rel), plan.plan.clone()));
-        Ok(plan)
-    }
+/// The steps of the source of a data-modifying statement: as it ran last, or as it would.
+fn steps_of(observer: &Observer, source: usize, plan: &Arc<dyn RelationalPlan>, view: View<'_>) -> Vec<Shown> {
+    let run = observer
+        .plans
+        .lock()
+        .iter()
+        .rev()
+        .find(|(at, _)| *at == source)
+        .map(|(_, plan)| plan.clone());
+    let planned = run.or_else(|| {
+        let modify = &plan.as_any().downcast_ref::<ModifyPlan>()?.modify;
+        let rel = source_of(modify);
+        let plan = plan_noted(rel, &rel.output_columns(), &*observer.session, observer.verbose);
+        plan.ok().map(|plan| plan.plan)
+    });
+    planned.map(|plan| view.steps(&plan)).unwrap_or_default()
+}
 
-    /// The step that stands for a data-modifying statement at the top.
-    fn modify_plan(&self, modify: &Arc<Modify>) -> Arc<dyn RelationalPlan> {
-        let (kind, details, removes) = modify_description(modify);
-        let layout = eval::Layout::new(modify.returned().iter().map(|(column, _)| column.id));
-        let width = layout.width() * 32;
-        let plan = ModifyPlan {
-            modify: modify.clone(),
-            layout,
-        };
-        let node = Node {
-            kind,
-            details,
-            removes,
-            rows: 0.0,
-            width,
-            output: Vec::new(),
-            subplans: Mutex::default(),
-            measure: Arc::<Measure>::default(),
-        };
-        DescribedPlan::wrap(Arc::new(plan), node)
+/// A table as the plan names it.
+fn named(observer: &Observer, target: &Target, verbose: bool) -> String {
+    use crate::system::deparse::quote_ident;
+    let mut text = quote_ident(&target.table.name);
+    if verbose {
+        text = format!("{}.{text}", quote_ident(&schema(observer, target)));
     }
+    if target.alias != target.table.name {
+        text.push(' ');
+        text.push_str(&quote_ident(&target.alias));
+    }
+    text
+}
 
-    /// The steps of the source of a data-modifying statement: as it ran last, or as it would.
-    fn steps_of(&self, source: usize, plan: &Arc<dyn RelationalPlan>, view: View<'_>) -> Vec<Shown> {
-        let run = self
-            .plans
-            .lock()
-            .iter()
-            .rev()
-            .find(|(at, _)| *at == source)
-            .map(|(_, plan)| plan.clone());
-        let planned = run.or_else(|| {
-            let modify = &plan.as_any().downcast_ref::<ModifyPlan>()?.modify;
-            let rel = source_of(modify);
-            let plan = plan_noted(rel, &rel.output_columns(), &*self.session, self.verbose);
-            plan.ok().map(|plan| plan.plan)
-        });
-        planned.map(|plan| view.steps(&plan)).unwrap_or_default()
-    }
-
-    /// A table as the plan names it.
-    fn named(&self, target: &Target, verbose: bool) -> String {
-        use crate::system::deparse::quote_ident;
-        let mut text = quote_ident(&target.table.name);
-        if verbose {
-            text = format!("{}.{text}", quote_ident(&self.schema(target)));
-        }
-        if target.alias != target.table.name {
-            text.push(' ');
-            text.push_str(&quote_ident(&target.alias));
-        }
-        text
-    }
-
-    fn schema(&self, target: &Target) -> String {
-        let catalog = self.session.catalog();
-        let schema = catalog.and_then(|catalog| {
-            catalog
-                .schemas
-                .get(&target.table.schema)
-                .map(|schema| schema.name.clone())
-        });
-        schema.unwrap_or_else(|| "pg_catalog".into())
-    }
+fn schema(observer: &Observer, target: &Target) -> String {
+    let catalog = observer.session.catalog();
+    let schema = catalog.and_then(|catalog| {
+        catalog
+            .schemas
+            .get(&target.table.schema)
+            .map(|schema| schema.name.clone())
+    });
+    schema.unwrap_or_else(|| "pg_catalog".into())
 }
 
 fn source_of(modify: &Modify) -> &Rel {

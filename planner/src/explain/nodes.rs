@@ -8,7 +8,7 @@ use crate::bound::{ColumnId, Expr, Modify, ModifyKind, Rel};
 use crate::catalog::{Index, IndexKey, IndexSource};
 use crate::eval::EvalContext;
 use crate::relational::{KeyedPlan, plan_query};
-use crate::statement::{Plan, StatementContext};
+use crate::statement::{DataPlan, StatementContext};
 
 impl Explain {
     /// The nodes, in order; none if this one is alone.
@@ -17,13 +17,13 @@ impl Explain {
     /// What planning and the expressions of a key raise.
     pub(super) fn nodes(&self, context: &StatementContext) -> SqlResult<Vec<String>> {
         let (transaction, session) = (&context.transaction, &*context.session);
-        let rows = match &*self.statement.plan {
-            Plan::Query(query) => Some(query.plan(session)?.clone()),
-            Plan::Modify(_, modify, _) => match source_alone(modify) {
+        let rows = match self.statement.data_plan() {
+            Some(DataPlan::Query(query)) => Some(query.plan(session)?.clone()),
+            Some(DataPlan::Modify(_, modify, _)) => match source_alone(modify) {
                 Some((source, row_key)) => Some(plan_query(source, &[row_key], session)?),
                 None => None,
             },
-            Plan::ModifyWithin(..) | Plan::Ddl(_) | Plan::Explain(_) => None,
+            Some(DataPlan::ModifyWithin(..)) | None => None,
         };
         let mut nodes = BTreeSet::new();
         if let Some(keyed) = rows.as_ref().and_then(KeyedPlan::of) {

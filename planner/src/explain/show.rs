@@ -7,11 +7,11 @@ use super::cost::{Cost, Input, cost};
 use super::node::{Detail, Kind, Measure, Node, Removed, Strategy, Target};
 use super::options::Options;
 use crate::bound::{JoinKind, SetKind};
+use crate::optimizer::estimate::rows_of_table;
 use crate::relational::operators::cte::WithPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::project::ProjectPlan;
 use crate::relational::plan::Plan;
-use crate::relational::rewrite::estimate::rows_of_table;
 
 /// A value of a property of FORMAT JSON.
 #[derive(Clone, Debug)]
@@ -125,7 +125,7 @@ impl View<'_> {
                 let below = inputs.remove(0);
                 return self.with_conditions(node, below);
             }
-            Kind::Modify { source, .. } => inputs.extend(self.observer.steps_of(*source, plan, *self)),
+            Kind::Modify { source, .. } => inputs.extend(super::steps_of(self.observer, *source, plan, *self)),
             Kind::LookupJoin(join) => kind = self.lookup_join(*join, plan, &mut inputs),
             Kind::Window { sorts } => return self.windows(node, sorts, inputs),
             Kind::SetOperation(operation) => return self.set_operation(node, *operation, inputs),
@@ -504,11 +504,11 @@ fn plain(node_type: &'static str) -> Words {
 
 fn words(kind: &Kind, verbose: bool, observer: &Observer) -> Words {
     let text = |text: &str| Value::Text(text.to_string());
-    let named = |target: &Target| observer.named(target, verbose);
+    let named = |target: &Target| super::named(observer, target, verbose);
     let of_target = |target: &Target| {
         let mut attributes = vec![("Relation Name", text(&target.table.name))];
         if verbose {
-            attributes.push(("Schema", text(&observer.schema(target))));
+            attributes.push(("Schema", text(&super::schema(observer, target))));
         }
         attributes.push(("Alias", text(&target.alias)));
         attributes

@@ -13,14 +13,14 @@ use serde_json::{Map, Value};
 use storage::path::Parts;
 use storage::{Datum, Jsonb, Path, PathOp, Row, Step};
 
-use super::derive::{self, PathWrite, Target};
-use super::parts::add_write;
-use super::program::{compile, row_layout};
-use super::writer::operations;
+use super::memory::{TestSession, relation};
 use crate::bind::{OverRelation, Purpose};
 use crate::catalog::{Catalog, Relation};
 use crate::eval::{EvalContext, Program};
-use crate::relational::tests::memory::{TestSession, relation};
+use crate::modify::derive::{self, PathWrite, Target};
+use crate::modify::parts::add_write;
+use crate::modify::program::{compile, row_layout};
+use crate::modify::writer::operations;
 use crate::{SqlResult, Type, stored};
 
 const DOC: u16 = 2;

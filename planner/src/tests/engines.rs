@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 use storage::{Datum, Jsonb, Numeric};
-use tokio_util::sync::CancellationToken;
 
 use super::memory::{MemorySource, TestSession, relation};
 use crate::bound::{AggregateCall, ColumnId, Expr, ExprKind, JoinKind, OutputColumn, Rel, RelationRef, Scan, SortKey};
 use crate::functions::{self, Function};
 use crate::relational::columnar::adaptive::AdaptivePlan;
-use crate::relational::{NoModify, QueryScope, plan_query};
+use crate::relational::{QueryScope, plan_query};
 use crate::types::oid;
 use crate::{SqlResult, Type};
 
@@ -51,13 +50,7 @@ fn fixture() -> (QueryScope, RelationRef) {
     let source = Arc::new(MemorySource::default());
     let big = Arc::new(relation(300, "big", &COLUMNS));
     source.insert(&big, (0..ROWS).map(row).collect());
-    let scope = QueryScope::over(
-        source,
-        Arc::new(TestSession),
-        Arc::new([]),
-        CancellationToken::new(),
-        Arc::new(NoModify),
-    );
+    let scope = super::memory::scope_over(source);
     (scope, big)
 }
 

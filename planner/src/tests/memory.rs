@@ -1,6 +1,7 @@
 //! A source whose tables are in memory, with the indexes that their relations declare.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
@@ -8,15 +9,22 @@ use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use storage::key::encode_columns;
 use storage::{Datum, Path, Row};
+use tokio_util::sync::CancellationToken;
 use txn::transaction::{EntryStream, RowStream};
 use txn::{IndexId, Isolation, Key, KeyRange, LockRequest, LockWait, LockedRow, Selection, TableId};
 
 use crate::SqlResult;
 use crate::Type;
-use crate::catalog::{Column, Index, IndexKey, IndexSource, Relation, RelationKind, SystemRows};
+use crate::bound::Modify;
+use crate::catalog::{Column, Index, IndexKey, IndexSource, Relation, RelationKind};
+use crate::eval::SessionFacts;
 use crate::eval::SessionView;
 use crate::relational::RowSource;
 use crate::relational::access::{key_orders, key_value};
+use crate::relational::adaptive::ColumnarEngine;
+use crate::relational::columnar::Columnar;
+use crate::relational::{ModifyHook, NoModify, QueryScope, RowBatches, Runtime};
+use crate::session::ExecutionSession;
 
 /// Tables in memory.
 #[derive(Default)]
@@ -94,10 +102,6 @@ impl RowSource for MemorySource {
         Ok(self.tables.lock().get(&table).and_then(|rows| rows.get(key).cloned()))
     }
 
-    async fn system_rows(&self, _: &Relation) -> SqlResult<SystemRows> {
-        Ok(Vec::new())
-    }
-
     async fn lock(&self, _: Vec<LockRequest>, _: LockWait) -> SqlResult<bool> {
         Ok(true)
     }
@@ -117,7 +121,11 @@ impl RowSource for MemorySource {
 /// A session with PostgreSQL's defaults.
 pub struct TestSession;
 
-impl SessionView for TestSession {
+impl SessionView for TestSession {}
+
+impl ExecutionSession for TestSession {}
+
+impl SessionFacts for TestSession {
     fn setting(&self, name: &str) -> Option<String> {
         (name.eq_ignore_ascii_case("TimeZone")).then(|| "UTC".to_owned())
     }
@@ -131,8 +139,10 @@ impl SessionView for TestSession {
     }
 }
 
-/// A table whose first column is its primary key and whose second has an index.
+/// A table whose first column is its primary key and whose second has an index. Every test starts with one, so this is
+/// where the built-in functions are installed.
 pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
+    crate::functions::install();
     let column = |(name, ty): &(&str, Type)| Column::new((*name).to_string(), *ty);
     let index = |id: u32, position: u16, primary: bool| Index {
         id,
@@ -170,5 +180,28 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         on_commit: Default::default(),
         family: Default::default(),
         version: 1,
+    }
+}
+
+/// A scope over tables in memory, with both engines and nothing that modifies data.
+pub fn scope_over(source: Arc<MemorySource>) -> QueryScope {
+    let (session, cancel) = (Arc::new(TestSession), CancellationToken::new());
+    QueryScope::over(source, session, Arc::new([]), cancel, Arc::new(BothEngines))
+}
+
+struct BothEngines;
+
+#[async_trait]
+impl ModifyHook for BothEngines {
+    async fn execute(&self, modify: &Arc<Modify>, scope: &QueryScope) -> SqlResult<RowBatches> {
+        NoModify.execute(modify, scope).await
+    }
+
+    async fn finish(&self, _: &Runtime) -> SqlResult<()> {
+        Ok(())
+    }
+
+    fn columnar(&self) -> Option<&'static dyn ColumnarEngine> {
+        Some(&Columnar)
     }
 }

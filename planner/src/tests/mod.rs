@@ -1,5 +1,6 @@
 //! Tests over tables in memory.
 
+mod derivation;
 mod engines;
 pub(crate) mod memory;
 mod plans;

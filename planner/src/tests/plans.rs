@@ -5,15 +5,14 @@ use std::sync::atomic::Ordering;
 
 use futures::TryStreamExt;
 use storage::Datum;
-use tokio_util::sync::CancellationToken;
 
-use super::memory::{MemorySource, TestSession, relation};
+use super::memory::{MemorySource, relation};
 use crate::bound::{
     AggregateCall, ColumnId, Expr, ExprKind, JoinKind, OutputColumn, Rel, RelationRef, Scan, SortKey, Subquery,
     SubqueryKind,
 };
 use crate::functions::{self, Function};
-use crate::relational::{NoModify, QueryScope};
+use crate::relational::QueryScope;
 use crate::{SqlResult, Type};
 
 struct Fixture {
@@ -55,13 +54,7 @@ fn fixture() -> Fixture {
             pet(4, None, "odd"),
         ],
     );
-    let scope = QueryScope::over(
-        source.clone(),
-        Arc::new(TestSession),
-        Arc::new([]),
-        CancellationToken::new(),
-        Arc::new(NoModify),
-    );
+    let scope = super::memory::scope_over(source.clone());
     Fixture {
         source,
         scope,

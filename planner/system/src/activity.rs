@@ -115,7 +115,7 @@ fn table_of(name: &LockName) -> u32 {
 }
 
 /// A mode as `pg_locks` shows it: PostgreSQL's names for table modes, the textbook's for the rest.
-pub(crate) fn mode_name(mode: Mode) -> &'static str {
+pub fn mode_name(mode: Mode) -> &'static str {
     match mode {
         Mode::IntentionShared => "IS",
         Mode::IntentionExclusive => "IX",
@@ -135,7 +135,7 @@ pub(crate) fn mode_name(mode: Mode) -> &'static str {
 }
 
 /// A lock's name in words a user knows: `orders/42/doc/items/3/qty`.
-pub(crate) fn lock_name(catalog: &Catalog, session: &dyn SessionView, name: &LockName) -> String {
+pub fn lock_name(catalog: &Catalog, session: &dyn SessionView, name: &LockName) -> String {
     if let LockName::Row {
         table: REGISTRY, key, ..
     } = name

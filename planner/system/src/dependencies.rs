@@ -12,14 +12,12 @@ use super::SystemContext;
 use super::builder::{Builder, id, text};
 use super::routines::namespace;
 use super::schema::{catalog_oid, part_oid, user, visible};
+pub use crate::catalog::system::EXTENSION_NAME;
 use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, RelationKind};
 use crate::{stored, types};
 
 /// OID of extension `cambium`: the server's own schema and what is in it.
 const EXTENSION: u32 = 13_002;
-/// Its name.
-pub const EXTENSION_NAME: &str = "cambium";
-
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {

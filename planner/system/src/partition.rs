@@ -7,7 +7,7 @@ use super::builder::{Builder, id, text, vector};
 use super::schema::visible;
 use crate::catalog::{Catalog, IndexSource, Strategy};
 use crate::eval::SessionView;
-use crate::partition::text as written;
+use planner_binder::partition::text as written;
 
 pub(super) fn inherits(rows: &mut Builder, context: &SystemContext<'_>) {
     for relation in visible(context) {

@@ -22,10 +22,10 @@ use crate::bind::{Binder, ShownQuery};
 use crate::bound::{Expr, ExprKind};
 use crate::catalog::{Catalog, Relation};
 use crate::eval::SessionView;
-use crate::explain::deparse::Deparser;
-use crate::explain::names::Names;
 use crate::functions;
 use crate::parse::forms;
+use planner_binder::deparse::bound::Deparser;
+use planner_binder::deparse::names::Names;
 
 /// Indentation of a query inside of another, and of what hangs below a clause.
 const STEP: i32 = 8;

@@ -8,7 +8,7 @@ use crate::catalog::{
     Column, ConstraintKind, Deferral, Identity, Index, IndexSource, ReferentialAction, Relation, RelationKind, Schema,
     UserType, UserTypeKind, ViewCheck,
 };
-use crate::{ddl, parse, types};
+use crate::{catalog, parse, types};
 
 /// OID of the access method `heap`; psql shows tables by it.
 const HEAP: u32 = 2;
@@ -179,7 +179,7 @@ fn classes(rows: &mut Builder, context: &SystemContext<'_>) {
             ),
             (
                 "relpartbound",
-                maybe(crate::partition::text::bound(
+                maybe(planner_binder::partition::text::bound(
                     context.catalog,
                     context.session,
                     relation,
@@ -288,10 +288,12 @@ fn key_names(relation: &Relation, index: &Index) -> Vec<String> {
     for key in &index.keys {
         let base = match &key.source {
             IndexSource::Column(position) => relation.columns[*position as usize].name.clone(),
-            IndexSource::Expression(text) => parse::parse_expression(text)
-                .map_or_else(|_| "expr".to_string(), |expression| ddl::expression_label(&expression)),
+            IndexSource::Expression(text) => parse::parse_expression(text).map_or_else(
+                |_| "expr".to_string(),
+                |expression| catalog::expression_label(&expression),
+            ),
         };
-        names.push(ddl::distinct_label(&names, base));
+        names.push(catalog::distinct_label(&names, base));
     }
     names
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use storage::{Array, Datum, Interval, Jsonb, Numeric};
 
 use super::calendar::{self, MICROS_PER_DAY};
-use super::error::{invalid_binary, mismatch};
+use super::invalid::{invalid_binary, mismatch};
 use super::{Type, apply_modifier, array, character, element_of, format_type, oid, record, reg, user};
-use crate::eval::SessionView;
+use crate::SessionFacts;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Appends the binary form of a value that is not NULL.
 ///
 /// # Errors
 /// 42883 for types without a binary form, XX000 if the value is not held the way its type says.
-pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Vec<u8>) -> SqlResult<()> {
+pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
     match datum {
         Datum::Null => return Err(mismatch(&format_type(ty), datum)),
         Datum::Bool(value) => out.push(u8::from(*value)),
@@ -54,7 +54,7 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &m
             out.extend(value.to_string().as_bytes());
         }
         Datum::Oid(value) if user::is_enum(ty.oid) => {
-            out.extend(crate::catalog::user_type::enum_output(ty.oid, *value, session)?.as_bytes());
+            out.extend(crate::enumeration::enum_output(ty.oid, *value, session)?.as_bytes());
         }
         Datum::Oid(value) => out.extend(value.to_be_bytes()),
         Datum::Array(value) => output_array(ty, value, session, out)?,
@@ -73,7 +73,7 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &m
 }
 
 /// A part of an array or record: its length, -1 for NULL, and its bytes.
-fn output_part(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Vec<u8>) -> SqlResult<()> {
+fn output_part(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
     if matches!(datum, Datum::Null) {
         out.extend((-1i32).to_be_bytes());
         return Ok(());
@@ -86,7 +86,7 @@ fn output_part(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Vec
     Ok(())
 }
 
-fn output_array(ty: Type, value: &Array, session: &dyn SessionView, out: &mut Vec<u8>) -> SqlResult<()> {
+fn output_array(ty: Type, value: &Array, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
     let element = element_of(ty.oid)
         .filter(|&element| reg::is_reg(element))
         .unwrap_or(value.element_type);
@@ -108,7 +108,7 @@ fn output_array(ty: Type, value: &Array, session: &dyn SessionView, out: &mut Ve
 ///
 /// # Errors
 /// 22P03 for bytes that are no value of the type, 22021 for text that is not UTF-8, and the type's own range errors.
-pub fn binary_input(ty: Type, bytes: &[u8], session: &dyn SessionView) -> SqlResult<Datum> {
+pub fn binary_input(ty: Type, bytes: &[u8], session: &dyn SessionFacts) -> SqlResult<Datum> {
     let mut reader = Reader { bytes, ty };
     let datum = reader.value(session)?;
     if !reader.bytes.is_empty() {
@@ -186,7 +186,7 @@ impl<'a> Reader<'a> {
         Err(SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "time out of range"))
     }
 
-    fn value(&mut self, session: &dyn SessionView) -> SqlResult<Datum> {
+    fn value(&mut self, session: &dyn SessionFacts) -> SqlResult<Datum> {
         Ok(match self.ty.oid {
             oid::BOOL => Datum::Bool(self.take::<1>()? != [0]),
             oid::INT2 => Datum::Int2(i16::from_be_bytes(self.take()?)),
@@ -237,9 +237,7 @@ impl<'a> Reader<'a> {
                 Datum::Text(format!("({block},{offset})").into())
             }
             type_oid if reg::is_reg(type_oid) => Datum::Oid(self.u32()?),
-            type_oid if user::is_enum(type_oid) => {
-                crate::catalog::user_type::enum_input(type_oid, self.text()?, session)?
-            }
+            type_oid if user::is_enum(type_oid) => crate::enumeration::enum_input(type_oid, self.text()?, session)?,
             type_oid => match element_of(type_oid) {
                 Some(element) => self.array(element, session)?,
                 None if type_oid == oid::INT2VECTOR => self.array(oid::INT2, session)?,
@@ -257,7 +255,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn array(&mut self, element: u32, session: &dyn SessionView) -> SqlResult<Datum> {
+    fn array(&mut self, element: u32, session: &dyn SessionFacts) -> SqlResult<Datum> {
         let dimension_count = self.i32()?;
         if dimension_count < 0 {
             return Err(SqlError::new(
@@ -314,7 +312,7 @@ impl<'a> Reader<'a> {
         })))
     }
 
-    fn part(&mut self, ty: Type, session: &dyn SessionView) -> SqlResult<Datum> {
+    fn part(&mut self, ty: Type, session: &dyn SessionFacts) -> SqlResult<Datum> {
         let size = self.i32()?;
         if size == -1 {
             return Ok(Datum::Null);
@@ -330,7 +328,7 @@ impl<'a> Reader<'a> {
         binary_input(ty, part, session)
     }
 
-    fn record(&mut self, session: &dyn SessionView) -> SqlResult<Datum> {
+    fn record(&mut self, session: &dyn SessionFacts) -> SqlResult<Datum> {
         let count = self.i32()?;
         let types = session.composite_fields(self.ty.oid);
         if let Some(types) = &types

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::error::invalid_text;
+use super::invalid::invalid_text;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Reads a bytea in hex (`\x…`) or escape form.

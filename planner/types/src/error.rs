@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use storage::StorageError;
-use txn::TxnError;
+use txn_core::TxnError;
 
 /// A five-character SQLSTATE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use storage::{Array, Datum, Jsonb, Numeric};
 
 use super::datetime::{self, CurrentTime};
-use super::error::invalid_text;
+use super::invalid::invalid_text;
 use super::{Type, apply_modifier, array, bytes, character, element_of, number, oid, record, reg};
-use crate::eval::SessionView;
+use crate::SessionFacts;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Reads a value of a type from its text, as the type's input function does; the modifier of `ty` is applied as in an
@@ -15,7 +15,7 @@ use crate::{SqlError, SqlResult, SqlState};
 ///
 /// # Errors
 /// 22P02 for a text that is no value of the type, 22003, 22007 or 22008 for one out of range, 22001 for one too long.
-pub fn input(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum> {
+pub fn input(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datum> {
     let datum = match ty.oid {
         oid::BOOL => Datum::Bool(number::parse_bool(text).ok_or_else(|| invalid_text("boolean", text))?),
         oid::INT2 => {
@@ -40,7 +40,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum
         | oid::PG_LSN => Datum::Text(checked(text)?.into()),
         oid::JSONPATH => {
             // The text is kept as it was written: PostgreSQL's text of some paths cannot be read back.
-            crate::functions::json::path::canonical(checked(text)?)?;
+            crate::function::canonical_jsonpath(checked(text)?)?;
             Datum::Text(text.into())
         }
         oid::NAME => Datum::Text(character::fit_name(checked(text)?).into()),
@@ -77,7 +77,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum
                 return array::parse(text, element.oid, &mut |part| input(element, part, session));
             }
             None if super::user::is_enum(type_oid) => {
-                return crate::catalog::user_type::enum_input(type_oid, text, session);
+                return crate::enumeration::enum_input(type_oid, text, session);
             }
             None if super::info(type_oid).is_some() => {
                 return Err(SqlError::new(
@@ -96,7 +96,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum
 }
 
 /// A value of a table's row type.
-fn input_composite(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum> {
+fn input_composite(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datum> {
     let Some(types) = session.composite_fields(ty.oid) else {
         return Err(SqlError::unsupported(format_args!("input of type {}", ty.oid)));
     };
@@ -121,7 +121,7 @@ fn input_composite(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult
     Ok(Datum::Record(fields.into()))
 }
 
-fn input_time(ty: Type, text: &str, session: &dyn SessionView) -> SqlResult<Datum> {
+fn input_time(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datum> {
     let style = session.style();
     let now = CurrentTime(session.transaction_timestamp());
     Ok(match ty.oid {

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use num_bigint::BigInt;
 
-use super::error::{invalid_text, text_out_of_range};
+use super::invalid::{invalid_text, text_out_of_range};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// C's `isspace` in the C locale.

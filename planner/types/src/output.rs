@@ -4,17 +4,17 @@ use std::fmt::Write;
 
 use storage::Datum;
 
-use super::error::mismatch;
+use super::invalid::mismatch;
 use super::{Type, array, bytes, character, datetime, element_of, number, oid, record, reg};
+use crate::SessionFacts;
 use crate::SqlResult;
-use crate::bound::shape;
-use crate::eval::SessionView;
+use crate::shape;
 
 /// Appends the text of a value, as its type's output function prints it. NULL appends nothing: it has no text.
 ///
 /// # Errors
 /// XX000 if the value is not held the way its type says.
-pub fn output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut String) -> SqlResult<()> {
+pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut String) -> SqlResult<()> {
     match datum {
         Datum::Null => {}
         Datum::Bool(value) => out.push(if *value { 't' } else { 'f' }),
@@ -30,7 +30,7 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Stri
             let _ = write!(out, "{value}");
         }
         Datum::Text(value) if ty.oid == oid::JSONPATH => {
-            out.push_str(&crate::functions::json::path::canonical(value)?);
+            out.push_str(&crate::function::canonical_jsonpath(value)?);
         }
         Datum::Text(value) if ty.oid == oid::CHAR => character::write_char(value, out),
         Datum::Text(value) | Datum::Json(value) => out.push_str(value),
@@ -55,7 +55,7 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Stri
             let _ = write!(out, "{value}");
         }
         Datum::Oid(value) if super::user::is_enum(ty.oid) => {
-            out.push_str(&crate::catalog::user_type::enum_output(ty.oid, *value, session)?);
+            out.push_str(&crate::enumeration::enum_output(ty.oid, *value, session)?);
         }
         Datum::Oid(value) if reg::is_reg(ty.oid) => reg::write(ty.oid, *value, session, out),
         Datum::Oid(value) => {
@@ -93,7 +93,7 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionView, out: &mut Stri
 ///
 /// # Errors
 /// As [`output`].
-pub fn to_text(ty: Type, datum: &Datum, session: &dyn SessionView) -> SqlResult<Option<String>> {
+pub fn to_text(ty: Type, datum: &Datum, session: &dyn SessionFacts) -> SqlResult<Option<String>> {
     if matches!(datum, Datum::Null) {
         return Ok(None);
     }

@@ -4,9 +4,8 @@ use std::fmt::Write;
 
 use super::number::{parse_oid, trim};
 use super::{Type, format_type, name, oid};
-use crate::eval::SessionView;
-use crate::functions;
-use crate::system::signature;
+use crate::SessionFacts;
+use crate::function as functions;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Whether a type is one of the reg* types.
@@ -29,7 +28,7 @@ pub fn is_reg(type_oid: u32) -> bool {
 ///
 /// # Errors
 /// What PostgreSQL raises for a name that is not there: 42P01, 42704, 42883, 3F000.
-pub fn parse(type_oid: u32, text: &str, session: &dyn SessionView) -> SqlResult<u32> {
+pub fn parse(type_oid: u32, text: &str, session: &dyn SessionFacts) -> SqlResult<u32> {
     let body = trim(text);
     if body == "-" {
         return Ok(0);
@@ -44,7 +43,7 @@ pub fn parse(type_oid: u32, text: &str, session: &dyn SessionView) -> SqlResult<
 }
 
 /// Finds an object by name; `None` if there is none (`to_regclass` and its kin).
-pub fn find(type_oid: u32, body: &str, session: &dyn SessionView) -> SqlResult<Option<u32>> {
+pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
     Ok(match type_oid {
         oid::REGTYPE => match name::parse_type(body)? {
             Some(ty) => Some(ty.oid),
@@ -66,7 +65,7 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionView) -> SqlResult<O
             let found = found.first().map(|function| function.oid);
             match found.or_else(|| functions::io_function_oid(unqualified(body))) {
                 Some(found) => Some(found),
-                None => routine(body, None, session)?,
+                None => session.routine_oid(body, None)?,
             }
         }
         oid::REGPROCEDURE => procedure(body, session)?,
@@ -96,7 +95,7 @@ fn unqualified(body: &str) -> &str {
 }
 
 /// `name(type, …)`
-fn procedure(body: &str, session: &dyn SessionView) -> SqlResult<Option<u32>> {
+fn procedure(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
     let Some((function_name, args)) = body.strip_suffix(')').and_then(|body| body.split_once('(')) else {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "expected a left parenthesis"));
     };
@@ -105,34 +104,12 @@ fn procedure(body: &str, session: &dyn SessionView) -> SqlResult<Option<u32>> {
     let mut built_in = functions::by_name(&name).iter();
     match built_in.find(|function| function.args == args) {
         Some(function) => Ok(Some(function.oid)),
-        None => routine(function_name.trim(), Some(&args), session),
+        None => session.routine_oid(function_name.trim(), Some(&args)),
     }
-}
-
-/// A function that a user defined, by its name and what it is called with.
-fn routine(name: &str, args: Option<&[u32]>, session: &dyn SessionView) -> SqlResult<Option<u32>> {
-    let Some(catalog) = session.catalog().filter(|catalog| !catalog.routines.is_empty()) else {
-        return Ok(None);
-    };
-    let parts = crate::catalog::split_name(name);
-    let (schema, function) = match parts.as_slice() {
-        [function] => (None, function),
-        [schema, function] => (Some(schema.as_str()), function),
-        _ => return Ok(None),
-    };
-    let mut found = catalog.routines_named(session, schema, function);
-    found.retain(|function| args.is_none_or(|args| function.args == args));
-    if found.len() > 1 && args.is_none() {
-        return Err(SqlError::new(
-            SqlState::AMBIGUOUS_FUNCTION,
-            format!("more than one function named \"{name}\""),
-        ));
-    }
-    Ok(found.first().map(|function| function.oid))
 }
 
 /// `+(type, type)`; NONE stands for the missing operand of a prefix operator.
-fn operator(body: &str, session: &dyn SessionView) -> SqlResult<Option<u32>> {
+fn operator(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
     let Some((symbol, args)) = body.strip_suffix(')').and_then(|body| body.split_once('(')) else {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "expected a left parenthesis"));
     };
@@ -148,7 +125,7 @@ fn operator(body: &str, session: &dyn SessionView) -> SqlResult<Option<u32>> {
         .map(|operator| operator.oid))
 }
 
-fn type_list(text: &str, session: &dyn SessionView) -> SqlResult<Vec<u32>> {
+fn type_list(text: &str, session: &dyn SessionFacts) -> SqlResult<Vec<u32>> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
     }
@@ -186,7 +163,7 @@ fn missing(type_oid: u32, body: &str) -> SqlError {
 }
 
 /// Prints the name of an object, or its number if it is not there.
-pub fn write(type_oid: u32, value: u32, session: &dyn SessionView, out: &mut String) {
+pub fn write(type_oid: u32, value: u32, session: &dyn SessionFacts, out: &mut String) {
     if value == 0 {
         out.push('-');
         return;
@@ -200,14 +177,8 @@ pub fn write(type_oid: u32, value: u32, session: &dyn SessionView, out: &mut Str
             .map(|function| function.name)
             .or_else(|| functions::io_function_name(value))
             .map(str::to_owned)
-            .or_else(|| {
-                let catalog = session.catalog()?;
-                Some(signature::name(&catalog, session, catalog.routines.get(&value)?))
-            }),
-        oid::REGPROCEDURE if functions::by_oid(value).is_none() => session.catalog().and_then(|catalog| {
-            let routine = catalog.routines.get(&value)?;
-            Some(signature::signature(&catalog, session, routine))
-        }),
+            .or_else(|| session.object_name(oid::REGPROC, value)),
+        oid::REGPROCEDURE if functions::by_oid(value).is_none() => session.object_name(oid::REGPROCEDURE, value),
         oid::REGPROCEDURE => functions::by_oid(value).map(|function| {
             let args: Vec<String> = function.args.iter().map(|&arg| format_type(Type::new(arg))).collect();
             format!("{}({})", function.name, args.join(","))

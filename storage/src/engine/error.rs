@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use crate::StorageError;
+
 /// Why the data directory could not be read or written.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum EngineError {
@@ -77,6 +79,19 @@ impl EngineError {
             EngineError::NoSpace(text)
         } else {
             EngineError::Io(text)
+        }
+    }
+}
+
+impl From<EngineError> for StorageError {
+    fn from(error: EngineError) -> Self {
+        match error {
+            EngineError::NoSpace(_) => StorageError::DiskFull,
+            EngineError::Corrupted(text) => StorageError::Corrupted(text),
+            EngineError::Io(text) => StorageError::Io(text),
+            error @ (EngineError::InUse { .. }
+            | EngineError::NewerFormat { .. }
+            | EngineError::NotADataDirectory { .. }) => StorageError::Io(error.to_string()),
         }
     }
 }

@@ -60,3 +60,6 @@ pub fn split_version_key(versioned: &[u8]) -> Option<(&[u8], u64)> {
     let (key, timestamp) = versioned.split_last_chunk::<TIMESTAMP_SIZE>()?;
     Some((key, !u64::from_be_bytes(*timestamp)))
 }
+#[cfg(test)]
+#[path = "../../value/src/path/strategies.rs"]
+mod strategies;

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::chain::Chain;
+use super::strategies::{operation, row, steps};
 use crate::jsonb::JsonRef;
-use crate::path::tests::{operation, row, steps};
 use crate::path::{Parts, apply_all};
 use crate::version::Version;
 use crate::{Action, Datum, Jsonb, Path, PathOp, Row, Step};

@@ -23,7 +23,14 @@ async fn overlap(server: &Server, level: &str, sets: [&str; 2], first_to_commit:
     steps.extend([first_to_commit, 1 - first_to_commit].map(|session| (session, "COMMIT".to_owned())));
     let clients = vec![server.connect().await?, server.connect().await?];
     let mut steps = run(clients, &watcher, &steps).await?;
-    steps.extend(run(vec![server.connect().await?], &watcher, &[(0, "SELECT * FROM t".into())]).await?);
+    steps.extend(
+        run(
+            vec![server.connect().await?],
+            &watcher,
+            &[(0, "SELECT * FROM t".into())],
+        )
+        .await?,
+    );
     Ok(steps)
 }
 
@@ -34,7 +41,10 @@ async fn writers_of_different_columns_or_paths_keep_each_others_values_without_w
     for (sets, row) in [
         (["a = a + 1", "b = b + 1"], r#"1|11|{"x": 1, "y": 2}|21|NULL"#),
         (["a = 5", "note = 'n'"], r#"1|5|{"x": 1, "y": 2}|20|n"#),
-        (["doc['x'] = '7'", "doc['z'] = '8'"], r#"1|10|{"x": 7, "y": 2, "z": 8}|20|NULL"#),
+        (
+            ["doc['x'] = '7'", "doc['z'] = '8'"],
+            r#"1|10|{"x": 7, "y": 2, "z": 8}|20|NULL"#,
+        ),
         (["doc = doc - 'y'", "b = 0"], r#"1|10|{"x": 1}|0|NULL"#),
     ] {
         for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {

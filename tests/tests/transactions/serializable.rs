@@ -118,11 +118,15 @@ async fn scans_that_change_what_they_find_queue_instead_of_deadlocking() -> Resu
     let directory = tempfile::tempdir()?;
     let server = Server::start(&directory.path().join("data"))?;
     let watcher = server.connect().await?;
-    watcher.batch_execute("CREATE TABLE t (id int PRIMARY KEY, state text)").await?;
+    watcher
+        .batch_execute("CREATE TABLE t (id int PRIMARY KEY, state text)")
+        .await?;
     let update = "UPDATE t SET state = 'done' WHERE state = 'new' RETURNING id";
     let delete = "DELETE FROM t WHERE state = 'new' RETURNING id";
     for (first, second) in [(update, update), (update, delete), (delete, update)] {
-        watcher.batch_execute("TRUNCATE t; INSERT INTO t VALUES (1, 'new')").await?;
+        watcher
+            .batch_execute("TRUNCATE t; INSERT INTO t VALUES (1, 'new')")
+            .await?;
         let steps = [
             (0, "BEGIN ISOLATION LEVEL SERIALIZABLE"),
             (1, "BEGIN ISOLATION LEVEL SERIALIZABLE"),

@@ -1,7 +1,6 @@
 //! TxnError: why a transaction could not go on.
 
-use consensus::ConsensusError;
-use storage::{EngineError, StorageError};
+use storage::StorageError;
 
 /// Why a transaction could not go on, and what its owner should do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -130,24 +129,25 @@ impl TxnError {
     }
 
     /// A serialization failure with a reason for the detail line.
-    pub(crate) fn serialization(detail: impl Into<String>) -> TxnError {
+    pub fn serialization(detail: impl Into<String>) -> TxnError {
         TxnError::Serialization { detail: detail.into() }
     }
 
     /// A shard is led by another node, or by none yet.
-    pub(crate) fn leader_changed() -> TxnError {
+    pub fn leader_changed() -> TxnError {
         TxnError::serialization("the leader of a shard changed")
     }
 
     /// Locks that fell with their leader, epoch or coordinator (DESIGN L9).
-    pub(crate) fn locks_lost() -> TxnError {
+    pub fn locks_lost() -> TxnError {
         TxnError::serialization("the transaction's locks were lost with the leader that granted them")
     }
 }
 
-impl From<StorageError> for TxnError {
-    fn from(error: StorageError) -> Self {
-        match error {
+/// Generic so that it covers the errors of the storage engine too, which this crate cannot name.
+impl<E: Into<StorageError>> From<E> for TxnError {
+    fn from(error: E) -> Self {
+        match error.into() {
             StorageError::Corrupted(text) => TxnError::Corrupted(text),
             StorageError::Io(text) => TxnError::Io(text),
             StorageError::DiskFull => TxnError::DiskFull,
@@ -155,30 +155,6 @@ impl From<StorageError> for TxnError {
             // Stored documents and numbers were checked when they were written.
             StorageError::Json(error) => TxnError::Corrupted(error.to_string()),
             StorageError::Numeric(error) => TxnError::Limit(error.to_string()),
-        }
-    }
-}
-
-impl From<EngineError> for TxnError {
-    fn from(error: EngineError) -> Self {
-        StorageError::from(error).into()
-    }
-}
-
-impl From<ConsensusError> for TxnError {
-    fn from(error: ConsensusError) -> Self {
-        match error {
-            ConsensusError::DiskFull => TxnError::DiskFull,
-            ConsensusError::CommandTooLarge { .. } => TxnError::Limit(error.to_string()),
-            ConsensusError::Engine(error) => error.into(),
-            ConsensusError::OutcomeUnknown => TxnError::OutcomeUnknown,
-            // Refused before they had a place in the log: nothing was done, and the next leader will do it.
-            ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum | ConsensusError::Lagging(_) => {
-                TxnError::leader_changed()
-            }
-            ConsensusError::Overloaded => TxnError::serialization("a shard had too many commands on their way"),
-            ConsensusError::Stopped | ConsensusError::NoSuchGroup(_) => TxnError::Unavailable,
-            ConsensusError::Membership(text) | ConsensusError::Configuration(text) => TxnError::Io(text),
         }
     }
 }

@@ -20,9 +20,9 @@ use super::records::{
 };
 use super::{founding, service, splitting};
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::placement::{META, ShardId};
 use crate::remote::message::{Answer as RemoteAnswer, ShardAsk};
+use crate::routing::placement::{META, ShardId};
+use crate::timestamp::oracle::clock_ms;
 use crate::{Node, ShardSet, Transaction, TxnError};
 
 /// How long the leader of the meta group is looked for.
@@ -388,7 +388,7 @@ fn done(answer: Answer) -> Result<(), TxnError> {
 
 impl NodeInner {
     /// What this node can read, found out in so much time. Only the leader of the meta group is asked as a rule: the others say by
-    /// themselves what they lead ([`crate::closed`]).
+    /// themselves what they lead ([`crate::timestamp::closed`]).
     pub(super) async fn readiness(self: &Arc<Self>, patience: Duration) -> Readiness {
         let own = recorded(self)
             .ok()

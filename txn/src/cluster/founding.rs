@@ -22,10 +22,10 @@ use super::records::{ClusterChange, Recorded};
 use super::splitting::{ShardView, change};
 use crate::TxnError;
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::placement::{META, ShardId};
-use crate::shard_map::{Founding, ShardMap};
+use crate::routing::placement::{META, ShardId};
+use crate::routing::shard_map::{Founding, ShardMap};
 use crate::shard_set::ShardSet;
+use crate::timestamp::oracle::clock_ms;
 
 /// What is to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]

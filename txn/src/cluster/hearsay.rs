@@ -22,6 +22,7 @@ use super::manager::ClusterState;
 use super::records::NodeAddresses;
 use crate::TxnError;
 use crate::node::NodeInner;
+use crate::replica::from_consensus;
 
 /// How long other nodes may take to answer a node that is ready.
 const READY_TIMEOUT: Duration = Duration::from_millis(500);
@@ -160,7 +161,9 @@ impl Company {
         }
         let said = Said::of(node, is_ready).text()?;
         let Some(gossip) = node.cluster.gossip.get() else {
-            let gossip = Gossip::start(&node.groups, node.incarnation.start, said).await?;
+            let gossip = Gossip::start(&node.groups, node.incarnation.start, said)
+                .await
+                .map_err(from_consensus)?;
             // Only this task does it.
             let _ = node.cluster.gossip.set(gossip);
             return Ok(());

@@ -18,10 +18,10 @@ use super::records::{ClusterChange, MoveRecord, NodeDescription, NodeRecord, Rec
 use super::service::{self, ClusterService};
 use super::splitting::{self, ShardView};
 use crate::TxnError;
-use crate::command::{Body, Timestamp, decode, encode};
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::placement::{META, ShardId};
+use crate::replica::command::{Body, Timestamp, decode, encode};
+use crate::routing::placement::{META, ShardId};
+use crate::timestamp::oracle::clock_ms;
 
 /// Time between two rounds.
 const ROUND: Duration = Duration::from_secs(1);

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::api::Registered;
 use super::overview::Overview;
 use super::records::{NewSettings, NodeDescription};
-use crate::command::Timestamp;
-use crate::placement::ShardId;
-use crate::shard_map::{Founding, Split};
+use crate::replica::command::Timestamp;
+use crate::routing::placement::ShardId;
+use crate::routing::shard_map::{Founding, Split};
 use crate::shard_set::ShardSet;
 
 /// The service that answers.

@@ -24,6 +24,7 @@ mod api;
 mod farewell;
 mod founding;
 mod hearsay;
+pub mod join;
 mod manager;
 mod message;
 mod overview;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::hearsay::Hearsay;
 use super::message::{ReplicaReport, Report, Stage};
 use super::records::{NodeAddresses, Recorded, Settings, ShardsRecord};
-use crate::placement::{NOWHERE, ShardId};
+use crate::routing::placement::{NOWHERE, ShardId};
 
 /// The cluster as its meta group's leader sees it; from a node that cannot reach it, what that node knows by itself and by hearsay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -377,7 +377,7 @@ mod tests {
 
     use super::super::records::MoveRecord;
     use super::*;
-    use crate::shard_map::ShardMap;
+    use crate::routing::shard_map::ShardMap;
 
     fn report(group: u64, received: Option<u64>, divided: Option<u64>) -> Report {
         let copied = |bytes| Copied {

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use storage::engine::View;
 
 use crate::TxnError;
-use crate::command::{decode, encode};
-use crate::machine::records::{self, Record};
-use crate::placement::Placement as Owners;
-use crate::shard_map::{ShardMap, SharedMap};
+use crate::replica::command::{decode, encode};
+use crate::replica::machine::records::{self, Record};
+use crate::routing::placement::Placement as Owners;
+use crate::routing::shard_map::{ShardMap, SharedMap};
 
 /// Where a node is reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

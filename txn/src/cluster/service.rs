@@ -10,12 +10,14 @@ use consensus::{Group, GroupId, NodeId, Role, Service, TransportError};
 
 use super::api;
 use super::message::{Answer, Ask, Divide, GroupChange, ReplicaReport, Report, Stage};
-use crate::command::{decode, encode};
+use crate::TxnError;
 use crate::node::NodeInner;
-use crate::placement::ShardId;
+use crate::replica::births;
+use crate::replica::command::{decode, encode};
+use crate::replica::from_consensus;
 use crate::replica::{Replica, Replicas};
-use crate::shard_map::{Founding, Split};
-use crate::{TxnError, births};
+use crate::routing::placement::ShardId;
+use crate::routing::shard_map::{Founding, Split};
 
 /// How long a leader tries to hand over.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -211,12 +213,17 @@ async fn change_group(
     }
     tracing::debug!(shard = id.0, ?change, "the reconciler changes the group");
     match change {
-        GroupChange::AddLearner(learner) => group.admit_learner(learner).await?,
-        GroupChange::RemoveLearners(learners) => group.remove_learners(learners).await?,
+        GroupChange::AddLearner(learner) => group.admit_learner(learner).await.map_err(from_consensus)?,
+        GroupChange::RemoveLearners(learners) => group.remove_learners(learners).await.map_err(from_consensus)?,
         // A node that is no voter of the meta group any more still needs the registry.
-        GroupChange::ChangeVoters(voters) if id == GroupId::META => group.change_voters_keeping(voters).await?,
-        GroupChange::ChangeVoters(voters) => group.change_voters(voters).await?,
-        GroupChange::TransferLeader(to) => group.transfer_leader(to, TRANSFER_TIMEOUT).await?,
+        GroupChange::ChangeVoters(voters) if id == GroupId::META => {
+            group.change_voters_keeping(voters).await.map_err(from_consensus)?
+        }
+        GroupChange::ChangeVoters(voters) => group.change_voters(voters).await.map_err(from_consensus)?,
+        GroupChange::TransferLeader(to) => group
+            .transfer_leader(to, TRANSFER_TIMEOUT)
+            .await
+            .map_err(from_consensus)?,
     }
     Ok(Answer::Done)
 }

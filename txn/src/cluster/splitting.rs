@@ -18,9 +18,9 @@ use super::message::{Answer, Ask, Divide, Report, Stage};
 use super::records::{ClusterChange, Recorded};
 use crate::TxnError;
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::placement::{META, ShardId};
-use crate::shard_map::{ShardMap, Split};
+use crate::routing::placement::{META, ShardId};
+use crate::routing::shard_map::{ShardMap, Split};
+use crate::timestamp::oracle::clock_ms;
 
 /// Shards that are split at a time because they are too large. Those that wait until nobody is in their way hold up no others.
 const SPLITS_MAX: usize = 1;

@@ -2,7 +2,7 @@
 //!
 //! All writes on one shard: one command there. Otherwise two phases ([`crate::commit`]): the shards written to vote by
 //! logging Prepare, and the *anchor*, one of them, logs the decision together with its own writes. The client has its
-//! answer when the decision is applied; after a crash the participants ask the anchor ([`crate::recovery`]).
+//! answer when the decision is applied; after a crash the participants ask the anchor ([`crate::node::recovery`]).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,22 +13,23 @@ use futures::FutureExt;
 use smallvec::SmallVec;
 use storage::version::Chain;
 
-use crate::buffer::Buffer;
-use crate::command::{Epoch, Timestamp, TransactionId, Writes};
-use crate::commit::{Answer, Attempt, Coordinator, Message, Plan, Task};
-use crate::laps::Laps;
-use crate::live::Heard;
+use crate::commit::{Answer, Coordinator, Message, Plan, Task};
+use crate::coordinator::buffer::Buffer;
+use crate::coordinator::laps::Laps;
+use crate::coordinator::live::Heard;
+use crate::coordinator::reading;
+use crate::coordinator::staging::{self, Gathered, Guard, Parts};
+use crate::coordinator::state::{Phase, ShardUse};
+use crate::coordinator::transaction::Inner;
 use crate::locks::TxnId;
 use crate::node::NodeInner;
-use crate::paths::Paths;
-use crate::placement::{META, ShardId};
+use crate::node::paths::Paths;
 use crate::remote::{RemoteShard, ShardRef};
-use crate::shard::Shard;
-use crate::shard::steps::Payload;
-use crate::staging::{self, Gathered, Guard, Parts};
-use crate::state::{Phase, ShardUse};
-use crate::transaction::Inner;
-use crate::{Isolation, Key, ShardSet, TableId, TxnError, reading};
+use crate::replica::command::{Epoch, Timestamp, TransactionId, Writes};
+use crate::replica::shard::Shard;
+use crate::replica::shard::steps::Payload;
+use crate::routing::placement::{META, ShardId};
+use crate::{Isolation, Key, ShardSet, TableId, TxnError};
 
 /// How long a coordinator waits for an answer before it asks again.
 const REMIND: Duration = Duration::from_secs(2);
@@ -284,7 +285,9 @@ async fn two_phases(
         .filter(|shard| !written.contains(shard))
         .collect();
     // What was staged belongs to the attempt that staged it. Whoever hears of that knows what to do with it from here on.
-    let attempt = guard.as_ref().map_or_else(|| Attempt::begin(&node, id), Guard::attempt);
+    let attempt = guard
+        .as_ref()
+        .map_or_else(|| super::staging::begin_attempt(&node, id), Guard::attempt);
     if let Some(guard) = &mut guard {
         guard.take_over();
     }

@@ -7,7 +7,7 @@ use metrics::Histogram;
 use parking_lot::RwLock;
 
 use crate::commit::Reply;
-use crate::placement::ShardId;
+use crate::routing::placement::ShardId;
 
 /// Kept: to name one takes longer than to record a time. There is one recorder in a process, however many nodes.
 static HISTOGRAMS: RwLock<BTreeMap<(ShardId, &str), Histogram>> = RwLock::new(BTreeMap::new());

@@ -8,15 +8,15 @@ use parking_lot::Mutex;
 use storage::{Path, Step};
 use tokio::sync::{Notify, mpsc};
 
-use crate::command::TransactionId;
 use crate::commit::{Attempt, Reply};
-use crate::leaders::Leaders;
+use crate::coordinator::transaction::Inner;
 use crate::locks::TxnId;
-use crate::oracle::COUNTER_BITS;
-use crate::placement::ShardId;
 use crate::remote::Remote;
-use crate::shard::Shard;
-use crate::transaction::Inner;
+use crate::replica::command::TransactionId;
+use crate::replica::leaders::Leaders;
+use crate::replica::shard::Shard;
+use crate::routing::placement::ShardId;
+use crate::timestamp::oracle::COUNTER_BITS;
 use crate::{LockName, RowPart, TxnError};
 
 /// Number of maps, so that sessions do not meet at one mutex.

@@ -12,18 +12,18 @@ use smallvec::SmallVec;
 use storage::Row;
 use tokio::time::Instant;
 
-use crate::command::Epoch;
-use crate::placement::ShardId;
-use crate::reading::{self, LockedRead};
+use crate::coordinator::reading::{self, LockedRead};
+use crate::coordinator::rehearsal;
+use crate::coordinator::state::{Phase, ShardUse};
+use crate::coordinator::transaction::Inner;
+use crate::node::paths;
 use crate::remote::{Locked, RemoteShard, ShardRef};
-use crate::shard::Shard;
-use crate::shard::lock::Batch;
-use crate::shard::read::{Newest, Question};
-use crate::state::{Phase, ShardUse};
-use crate::transaction::Inner;
-use crate::{
-    Key, LockName, LockRequest, LockWait, LockedRow, Mode, SavepointMark, TableId, TxnError, paths, rehearsal,
-};
+use crate::replica::command::Epoch;
+use crate::replica::shard::Shard;
+use crate::replica::shard::lock::Batch;
+use crate::replica::shard::read::{Newest, Question};
+use crate::routing::placement::ShardId;
+use crate::{Key, LockName, LockRequest, LockWait, LockedRow, Mode, SavepointMark, TableId, TxnError};
 
 /// The requests of one shard.
 type Group = (ShardId, Vec<LockRequest>);

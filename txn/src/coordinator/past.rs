@@ -1,12 +1,12 @@
 //! Past: statements that only read, and are content with a state that is some seconds old.
 //!
-//! They read at a timestamp that all shards are closed at ([`crate::closed`]): from this node's replicas, from the nearest
+//! They read at a timestamp that all shards are closed at ([`crate::timestamp::closed`]): from this node's replicas, from the nearest
 //! ones of shards it has none of, and without waiting for anybody's lock or commit.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock::now_ms;
+use crate::timestamp::clock::now_ms;
 use crate::{Isolation, TableId, Transaction, TxnError};
 
 impl Transaction {

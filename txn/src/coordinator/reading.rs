@@ -6,12 +6,12 @@ use storage::path::Parts;
 use storage::version::CHAIN_DELTAS_MIN;
 use storage::{Path, PathOp, Row};
 
-use crate::buffer::Overlay;
-use crate::closed::Reader;
-use crate::placement::ShardId;
-use crate::shard::read::{Look, Newest, Question};
-use crate::state::ShardUse;
-use crate::transaction::Inner;
+use crate::coordinator::buffer::Overlay;
+use crate::coordinator::state::ShardUse;
+use crate::coordinator::transaction::Inner;
+use crate::replica::shard::read::{Look, Newest, Question};
+use crate::routing::placement::ShardId;
+use crate::timestamp::closed::Reader;
 use crate::{IndexId, Isolation, Key, LockedRow, TableId, TxnError};
 
 /// Reads a row at the statement's snapshot, own writes on top.

@@ -7,8 +7,8 @@
 //! cannot be wrong is the one the statement itself gives. Other transactions are not waited for and notice nothing; what
 //! they hold or change meanwhile may make the real run ask for something else.
 
-use crate::placement::META;
-use crate::transaction::Inner;
+use crate::coordinator::transaction::Inner;
+use crate::routing::placement::META;
 use crate::{LockName, LockRequest, Mode, Transaction};
 
 /// A lock that a rehearsed statement asked for.

@@ -16,16 +16,16 @@ use futures::{FutureExt, StreamExt};
 use storage::mvcc::{self, Chunk, Direction};
 use storage::{Datum, Row};
 
-use crate::buffer::{CommandNumber, Overlay};
-use crate::closed::Reader;
-use crate::command::Timestamp;
-use crate::placement::ShardId;
+use crate::coordinator::buffer::{CommandNumber, Overlay};
+use crate::coordinator::transaction::{EntryStream, Inner, RowStream};
 use crate::remote::client::page;
 use crate::remote::message::{PageAsk, Reach};
 use crate::remote::{RemoteShard, ShardRef};
-use crate::shard::asker::Asker;
-use crate::shard::stored::Stored;
-use crate::transaction::{EntryStream, Inner, RowStream};
+use crate::replica::command::Timestamp;
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::ShardId;
+use crate::timestamp::closed::Reader;
 use crate::{IndexId, Key, KeyRange, Selection, TableId, TxnError};
 
 /// What a scan looks at.

@@ -16,16 +16,16 @@ use serde::{Deserialize, Serialize};
 use storage::StorageError;
 use storage::mvcc::{self, RowRef};
 
-use crate::closed::Reader;
-use crate::command::Timestamp;
-use crate::interrupt::Interrupt;
+use crate::coordinator::interrupt::Interrupt;
+use crate::coordinator::transaction::Inner;
 use crate::locks::Owner;
 use crate::node::NodeInner;
-use crate::placement::ShardId;
 use crate::remote::message::Reach;
-use crate::shard::asker::Asker;
-use crate::shard::stored::Stored;
-use crate::transaction::Inner;
+use crate::replica::command::Timestamp;
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::ShardId;
+use crate::timestamp::closed::Reader;
 use crate::{KeyRange, Node, TableId, TxnError};
 
 /// Parts that a scan has at least, if there are so many rows: for as many threads.

@@ -19,16 +19,16 @@ use smallvec::SmallVec;
 use storage::mvcc;
 use storage::version::{Chain, Consolidation, consolidation};
 
-use crate::buffer::{Buffer, Clear, FinalEntry, FinalRow};
-use crate::command::{Epoch, Staged, TableVersions, TransactionId, Write, Writes};
 use crate::commit::Attempt;
+use crate::coordinator::buffer::{Buffer, Clear, FinalEntry, FinalRow};
+use crate::coordinator::state::ShardUse;
+use crate::coordinator::transaction::Inner;
 use crate::locks::TxnId;
-use crate::machine::staged::size_of;
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::placement::ShardId;
-use crate::state::ShardUse;
-use crate::transaction::Inner;
+use crate::replica::command::{Epoch, Staged, TableVersions, TransactionId, Write, Writes};
+use crate::replica::machine::staged::size_of;
+use crate::routing::placement::ShardId;
+use crate::timestamp::oracle::clock_ms;
 use crate::{Key, TableId, TxnError};
 
 /// What each shard is to write, in shard order.
@@ -63,7 +63,7 @@ pub(crate) struct Guard {
 
 impl Guard {
     fn new(inner: &Inner) -> Guard {
-        let attempt = Attempt::begin(&inner.node, inner.id);
+        let attempt = begin_attempt(&inner.node, inner.id);
         // The horizon stays behind this attempt until it ends. Nobody answers it yet.
         drop(inner.node.live.coordinate(attempt));
         Guard {
@@ -96,14 +96,12 @@ impl Drop for Guard {
     }
 }
 
-impl Attempt {
-    /// An attempt of this node to commit a transaction, beginning now.
-    pub(crate) fn begin(node: &NodeInner, id: TransactionId) -> Attempt {
-        Attempt {
-            txn: TxnId(id),
-            coordinator: node.incarnation,
-            started_ms: clock_ms().max(crate::outcome::began_ms(id)),
-        }
+/// An attempt of this node to commit a transaction, beginning now.
+pub(crate) fn begin_attempt(node: &NodeInner, id: TransactionId) -> Attempt {
+    Attempt {
+        txn: TxnId(id),
+        coordinator: node.incarnation,
+        started_ms: clock_ms().max(crate::node::outcome::began_ms(id)),
     }
 }
 

@@ -6,10 +6,10 @@ use ahash::HashMap;
 use smallvec::SmallVec;
 use storage::version::Chain;
 
-use crate::buffer::{Buffer, CommandNumber};
-use crate::command::{Epoch, TableVersions, Timestamp};
-use crate::paths::News;
-use crate::placement::ShardId;
+use crate::coordinator::buffer::{Buffer, CommandNumber};
+use crate::node::paths::News;
+use crate::replica::command::{Epoch, TableVersions, Timestamp};
+use crate::routing::placement::ShardId;
 use crate::{Key, SavepointMark, TableId, TxnError};
 
 /// Where a transaction is in its life.
@@ -49,7 +49,7 @@ pub(crate) struct State {
     pub(crate) snapshot: Option<Timestamp>,
     /// Locks were granted since the snapshot was drawn; SERIALIZABLE draws another one before it reads.
     pub(crate) snapshot_is_stale: bool,
-    /// If the snapshot was chosen among those that are over ([`crate::past`]): the moment it shows, in milliseconds since 1970.
+    /// If the snapshot was chosen among those that are over ([`crate::coordinator::past`]): the moment it shows, in milliseconds since 1970.
     pub(crate) past_ms: Option<u64>,
     /// How often locks were granted: a snapshot that was asked for before does not show what they protect.
     pub(crate) grant_count: u64,

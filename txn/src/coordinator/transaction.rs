@@ -21,7 +21,6 @@
 //! need not wait crosses no box.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -30,39 +29,19 @@ use parking_lot::{Mutex, MutexGuard};
 use storage::path::Parts;
 use storage::{PathOp, Row};
 
-use crate::buffer::{Clear, FinalEntry};
-use crate::command::{Timestamp, TransactionId};
-use crate::interrupt::Interrupt;
+use crate::coordinator::buffer::{Clear, FinalEntry};
+use crate::coordinator::interrupt::Interrupt;
+use crate::coordinator::reading::LockedRead;
+use crate::coordinator::state::{self, Phase, State};
+use crate::coordinator::{finish, locking, reading, scan, shard_rows};
 use crate::node::NodeInner;
-use crate::placement::ShardId;
-use crate::reading::LockedRead;
-use crate::shard::asker::Asker;
-use crate::shard::read::Look;
-use crate::state::{self, Phase, State};
-use crate::{
-    IndexId, Key, LockRequest, Selection, ShardRows, Shares, TableId, TxnError, finish, locking, reading, scan,
-    shard_rows,
-};
+use crate::replica::command::{Timestamp, TransactionId};
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::read::Look;
+use crate::routing::placement::ShardId;
+use crate::{IndexId, Key, LockRequest, Selection, ShardRows, Shares, TableId, TxnError};
 
-/// Isolation levels; READ UNCOMMITTED is READ COMMITTED.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-#[allow(missing_docs, reason = "the levels of their names")]
-pub enum Isolation {
-    #[default]
-    ReadCommitted,
-    RepeatableRead,
-    Serializable,
-}
-
-/// What is done about deadlocks (DESIGN §3).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-#[allow(missing_docs, reason = "the policies of their names")]
-pub enum DeadlockPolicy {
-    #[default]
-    Detect,
-    WoundWait,
-    WaitDie,
-}
+pub use txn_core::{DeadlockPolicy, Isolation, LockWait};
 
 /// How a transaction starts.
 #[derive(Clone, Debug, Default)]
@@ -75,17 +54,6 @@ pub struct TransactionOptions {
     pub session: u32,
     /// Priority for wound_wait and wait_die: a retry keeps its first start timestamp.
     pub priority: Option<u64>,
-}
-
-/// How long to wait for locks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LockWait {
-    /// Until granted, or this long (`lock_timeout`).
-    Wait(Option<Duration>),
-    /// Not at all: [`TxnError::LockNotAvailable`].
-    NoWait,
-    /// Not at all: the answer says which requests were not granted (none is held then).
-    Skip,
 }
 
 /// A half-open range of encoded keys; `None` is unbounded.
@@ -154,7 +122,7 @@ pub(crate) struct Inner {
     /// It forgets paths at commit: what is known until then says nothing about what will be.
     pub(crate) forgets_paths: std::sync::atomic::AtomicBool,
     /// Columns whose paths its locks do not make known.
-    pub(crate) closed: Mutex<Vec<crate::paths::Column>>,
+    pub(crate) closed: Mutex<Vec<crate::node::paths::Column>>,
 }
 
 impl Transaction {

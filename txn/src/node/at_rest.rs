@@ -5,7 +5,7 @@
 //!   shard 2 ═══════●═══╡                      may be there in one and missing in the other.
 //!                  └── the newest timestamp at which both have everything: there rows and index entries agree
 //! ```
-//! Up to which timestamp a replica has everything is known from its leader, and stays true for ever ([`crate::closed`], O1). So
+//! Up to which timestamp a replica has everything is known from its leader, and stays true for ever ([`crate::timestamp::closed`], O1). So
 //! a node that stops writes it down.
 
 use std::collections::BTreeMap;
@@ -18,14 +18,14 @@ use storage::engine::View;
 use storage::mvcc::{self, Chunk, Direction};
 
 use crate::cluster::records::Recorded;
-use crate::command::{DecisionRecord, PreparedRecord, Timestamp, decode, encode};
-use crate::machine::records::{self, Record};
-use crate::machine::staged;
+use crate::coordinator::transaction::{EntryStream, RowStream};
 use crate::node::NodeInner;
-use crate::placement::{META, Placement, ShardId};
 use crate::replica::Replica;
-use crate::shard::stored::Stored;
-use crate::transaction::{EntryStream, RowStream};
+use crate::replica::command::{DecisionRecord, PreparedRecord, Timestamp, decode, encode};
+use crate::replica::machine::records::{self, Record};
+use crate::replica::machine::staged;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::{META, Placement, ShardId};
 use crate::{IndexId, Node, TableId, TxnError};
 
 /// Key in local metadata of what the replicas here are known to have.

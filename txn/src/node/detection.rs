@@ -24,8 +24,8 @@ use tokio::time::Instant;
 
 use crate::locks::{AbortReason, Decision, Detector, Ticket, TxnId, Wait};
 use crate::node::NodeInner;
-use crate::placement::ShardId;
 use crate::remote::message::{Answer, NodeAsk, ShardAsk};
+use crate::routing::placement::ShardId;
 
 /// Rest after a round, at least.
 const REST_MIN: Duration = Duration::from_millis(1);

@@ -15,14 +15,14 @@ use bytes::Bytes;
 use storage::mvcc;
 
 use crate::TxnError;
-use crate::command::{Body, Timestamp};
 use crate::commit::HORIZON_MS;
-use crate::machine::records::{self, Record};
-use crate::machine::staged;
 use crate::node::NodeInner;
-use crate::oracle::{COUNTER_BITS, clock, clock_ms};
-use crate::placement::META;
-use crate::shard::Shard;
+use crate::replica::command::{Body, Timestamp};
+use crate::replica::machine::records::{self, Record};
+use crate::replica::machine::staged;
+use crate::replica::shard::Shard;
+use crate::routing::placement::META;
+use crate::timestamp::oracle::{COUNTER_BITS, clock, clock_ms};
 
 /// How often the timestamp lease is looked at.
 const TICK: Duration = Duration::from_millis(500);

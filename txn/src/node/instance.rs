@@ -19,25 +19,26 @@ use storage::path::Parts;
 use storage::{Engine, Row};
 use tokio::sync::{mpsc, watch};
 
-use crate::command::TransactionId;
-use crate::division::PlaceIndexes;
-use crate::interrupt::Interrupt;
-use crate::leaders::Leaders;
-use crate::live::Live;
+use crate::coordinator::interrupt::Interrupt;
+use crate::coordinator::live::Live;
+use crate::coordinator::selection::OpenFilter;
+use crate::coordinator::state::State;
+use crate::coordinator::transaction::Inner;
 use crate::locks::{Incarnation, LockConfig};
-use crate::machine::Outlet;
-use crate::machine::records::{self, Record};
-use crate::oracle::clock;
-use crate::paths::Paths;
-use crate::placement::{META, Placement, ShardId};
+use crate::node::paths::Paths;
 use crate::remote::Remote;
 use crate::remote::tell::coordinator_of;
 use crate::replica::Replicas;
-use crate::selection::OpenFilter;
-use crate::shard::Shard;
-use crate::state::State;
-use crate::timestamps::Timestamps;
-use crate::transaction::Inner;
+use crate::replica::command::TransactionId;
+use crate::replica::from_consensus;
+use crate::replica::leaders::Leaders;
+use crate::replica::machine::Outlet;
+use crate::replica::machine::records::{self, Record};
+use crate::replica::shard::Shard;
+use crate::routing::division::PlaceIndexes;
+use crate::routing::placement::{META, Placement, ShardId};
+use crate::timestamp::oracle::clock;
+use crate::timestamp::timestamps::Timestamps;
 use crate::{Key, TableId, Transaction, TransactionOptions, TxnError};
 
 /// How a node of a cluster is connected to the others.
@@ -147,7 +148,7 @@ pub(crate) struct NodeInner {
     /// What documents look like (DESIGN C7).
     pub(crate) paths: Paths,
     /// Up to where shards can be read without their leaders.
-    pub(crate) closed: crate::closed::Closed,
+    pub(crate) closed: crate::timestamp::closed::Closed,
     /// What is known of the other nodes (DESIGN C9).
     pub(crate) cluster: Arc<crate::cluster::ClusterState>,
     #[cfg(test)]
@@ -229,7 +230,8 @@ impl Node {
                 }),
                 ..GroupsOptions::default()
             },
-        )?;
+        )
+        .map_err(from_consensus)?;
         (cluster.connect)(&groups);
         let live = Arc::new(Live::default());
         let (births, born) = mpsc::unbounded_channel();
@@ -266,17 +268,17 @@ impl Node {
         });
         inner.live.set_leaders(&inner.leaders);
         crate::remote::start(&inner);
-        crate::births::start(&inner, born);
+        crate::replica::births::start(&inner, born);
         let node = Arc::new(Node { inner });
         if let Err(error) = node.inner.open_replicas(cluster.members, shard_count).await {
             // Nothing of it may run on: the caller may open the directory again.
             let _ = node.inner.groups.shutdown(false).await;
             return Err(error);
         }
-        crate::housekeeping::start(&node.inner);
+        crate::node::housekeeping::start(&node.inner);
         crate::cluster::start(&node.inner);
-        crate::closed::start(&node.inner);
-        crate::detection::start(&node.inner);
+        crate::timestamp::closed::start(&node.inner);
+        crate::node::detection::start(&node.inner);
         Ok(node)
     }
 
@@ -318,7 +320,7 @@ impl Node {
         let inner = Arc::new(Inner {
             node: self.inner.clone(),
             id,
-            owner: crate::shard::lock::owner(id, self.inner.incarnation, &options),
+            owner: crate::replica::shard::lock::owner(id, self.inner.incarnation, &options),
             options,
             interrupt: Interrupt::default(),
             state: Mutex::new(State::new()),
@@ -335,7 +337,7 @@ impl Node {
     pub fn is_in_future(&self, id: TransactionId) -> bool {
         let newest = self.inner.newest_id.load(Ordering::Relaxed);
         let is_own = !self.inner.peers().contains(&coordinator_of(id));
-        id > newest && (is_own || id > clock() + (CLOCK_SKEW_MS_MAX << crate::oracle::COUNTER_BITS))
+        id > newest && (is_own || id > clock() + (CLOCK_SKEW_MS_MAX << crate::timestamp::oracle::COUNTER_BITS))
     }
 
     /// Reads the newest committed state of one row outside of any transaction, if it can be had at once: a row on one shard
@@ -425,7 +427,7 @@ impl Node {
     /// # Errors
     /// A description of the first violation.
     pub fn check_invariants(&self) -> BoxFuture<'_, Result<(), String>> {
-        crate::housekeeping::check_invariants(&self.inner).boxed()
+        crate::node::housekeeping::check_invariants(&self.inner).boxed()
     }
 
     /// Flushes and closes.
@@ -579,12 +581,12 @@ impl NodeInner {
             self.engine.local_put(FOUNDED, &[])?;
         }
         if is_alone {
-            crate::housekeeping::extend_bound(self).await?;
+            crate::node::housekeeping::extend_bound(self).await?;
             let dead = Incarnation {
                 start: self.incarnation.start - 1,
                 ..self.incarnation
             };
-            crate::recovery::recover(self, dead).await?;
+            crate::node::recovery::recover(self, dead).await?;
         }
         Ok(())
     }
@@ -612,7 +614,7 @@ impl NodeInner {
 }
 
 /// Room for the transactions of a start until the clock has come to where their numbers began: two million.
-const START_ROOM: u64 = 2_000 << crate::oracle::COUNTER_BITS;
+const START_ROOM: u64 = 2_000 << crate::timestamp::oracle::COUNTER_BITS;
 
 /// Numbers this start of the node: above every earlier one, and all its transactions, durably.
 fn begin_incarnation(engine: &Engine, node: NodeId) -> Result<Incarnation, TxnError> {

@@ -11,16 +11,16 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 
 use crate::TxnError;
-use crate::command::{Decision, DecisionRecord, TransactionId};
 use crate::locks::TxnId;
-use crate::machine::records::{self, Record};
 use crate::node::Node;
-use crate::oracle::COUNTER_BITS;
-use crate::placement::META;
 use crate::remote::ShardRef;
 use crate::remote::message::{Answer, NodeAsk};
 use crate::remote::tell::coordinator_of;
-use crate::shard::Shard;
+use crate::replica::command::{Decision, DecisionRecord, TransactionId};
+use crate::replica::machine::records::{self, Record};
+use crate::replica::shard::Shard;
+use crate::routing::placement::META;
+use crate::timestamp::oracle::COUNTER_BITS;
 
 /// What became of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -31,14 +31,14 @@ use storage::engine::View;
 use storage::shape::Changes;
 use storage::{JsonRef, Path, Shape, Step};
 
-use crate::command::Body;
-use crate::machine::records::{self, Record};
+use crate::coordinator::transaction::Inner;
 use crate::node::NodeInner;
-use crate::placement::{FIRST_USER_TABLE, META};
 use crate::remote::message::NewsWire;
 use crate::remote::{RemoteShard, ShardRef};
-use crate::shard::{Facts, Shard};
-use crate::transaction::Inner;
+use crate::replica::command::Body;
+use crate::replica::machine::records::{self, Record};
+use crate::replica::shard::{Facts, Shard};
+use crate::routing::placement::{FIRST_USER_TABLE, META};
 use crate::{LockName, LockRequest, Mode, Node, RowPart, TableId, Transaction, TxnError};
 
 /// How long after their commit the paths of whole documents may wait for company.
@@ -358,7 +358,7 @@ pub(crate) async fn register_before_lock(inner: &Inner, requests: &[LockRequest]
     let (node, paths) = (&inner.node, &inner.node.paths);
     let is_new = |(table, path): &(TableId, &Path)| !paths.covers(node, (*table, path.column), &path.steps, None);
     let mut new = requests.iter().filter_map(written_path).filter(is_new).peekable();
-    if new.peek().is_none() || crate::rehearsal::is_on(inner) {
+    if new.peek().is_none() || crate::coordinator::rehearsal::is_on(inner) {
         return Ok(());
     }
     let closed = inner.closed.lock().clone();

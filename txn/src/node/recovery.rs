@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use crate::TxnError;
 use crate::locks::Incarnation;
-use crate::machine::staged;
 use crate::node::NodeInner;
+use crate::replica::machine::staged;
 
 /// A question or answer that was refused (a full queue) is repeated after this time.
 const REPEAT: Duration = Duration::from_millis(200);

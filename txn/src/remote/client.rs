@@ -20,16 +20,16 @@ use super::message::{
     own_to_wire, row_from_wire,
 };
 use super::tell::is_once;
-use crate::command::{Epoch, Timestamp, TransactionId, Write, Writes};
 use crate::commit::Message;
 use crate::locks::Owner;
 use crate::node::NodeInner;
-use crate::placement::{META, ShardId};
-use crate::shard::asker::Asker;
-use crate::shard::lock::{Batch, sleep_until};
-use crate::shard::read::{Newest, Question};
-use crate::shard::steps::Payload;
-use crate::shard::stored::Stored;
+use crate::replica::command::{Epoch, Timestamp, TransactionId, Write, Writes};
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::lock::{Batch, sleep_until};
+use crate::replica::shard::read::{Newest, Question};
+use crate::replica::shard::steps::Payload;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::{META, ShardId};
 use crate::{IndexId, Key, LockWait, TableId, TransactionOutcome, TxnError};
 
 /// The service that answers for shards and coordinators.
@@ -273,7 +273,7 @@ pub(crate) struct RemoteShard {
 pub(crate) struct Locked {
     /// The epoch they are granted in.
     pub(crate) epoch: Epoch,
-    /// As [`Shard::lock`](crate::shard::Shard::lock) says.
+    /// As [`Shard::lock`](crate::replica::shard::Shard::lock) says.
     pub(crate) granted: Result<bool, TxnError>,
     /// Newest proposal an error rests on.
     pub(crate) seen: u64,

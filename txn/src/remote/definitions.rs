@@ -17,10 +17,10 @@ use storage::mvcc::{self, Direction, Snapshot};
 
 use super::message::{Answer, NodeAsk, ShardAsk};
 use super::shard_ref::ShardRef;
-use crate::machine::records::{self, Record};
 use crate::node::NodeInner;
-use crate::placement::META;
-use crate::shard::Shard;
+use crate::replica::machine::records::{self, Record};
+use crate::replica::shard::Shard;
+use crate::routing::placement::META;
 use crate::{Key, Node, TableId, TxnError};
 
 /// How long a commit that changes definitions waits for nodes that do not follow.

@@ -11,10 +11,10 @@ use futures::future::join_all;
 
 use super::message::{Answer, LockEntryWire, NodeAsk, ShardAsk};
 use super::shard_ref::ShardRef;
+use crate::node::paths::Paths;
 use crate::node::{LockEntry, NodeInner};
-use crate::paths::Paths;
-use crate::placement::{FIRST_USER_TABLE, META, ShardId, Shards};
-use crate::shard::Shard;
+use crate::replica::shard::Shard;
+use crate::routing::placement::{FIRST_USER_TABLE, META, ShardId, Shards};
 use crate::{Key, Node, TableId, Transaction, TxnError};
 
 /// How long a node is given to write everything to table files.
@@ -130,7 +130,10 @@ impl NodeInner {
             Answer::Edges(edges) => Some(edges.into_iter().map(of_edge).collect()),
             _ => None,
         };
-        let here = crate::detection::edges_here(self).into_iter().map(of_edge).collect();
+        let here = crate::node::detection::edges_here(self)
+            .into_iter()
+            .map(of_edge)
+            .collect();
         self.everywhere(here, NodeAsk::Edges, take).await
     }
 }

@@ -11,12 +11,12 @@ use storage::path::Parts;
 use storage::version::{Chain, Version, encode_row};
 use storage::{Numeric, Path, PathOp, Row};
 
-use crate::closed::ClosedShard;
-use crate::command::{Epoch, Timestamp, TransactionId, Write, Writes, decode, encode};
 use crate::commit::{Message, Reply};
 use crate::locks::{Owner, Ticket, TxnId, Wait};
-use crate::placement::ShardId;
-use crate::shard::read::{Look, Question};
+use crate::replica::command::{Epoch, Timestamp, TransactionId, Write, Writes, decode, encode};
+use crate::replica::shard::read::{Look, Question};
+use crate::routing::placement::ShardId;
+use crate::timestamp::closed::ClosedShard;
 use crate::{AddIncrement, IndexId, Key, LockName, LockRequest, Mode, TableId, TransactionOutcome, TxnError};
 
 /// A request.
@@ -186,7 +186,7 @@ pub(crate) enum WaitWire {
     Skip,
 }
 
-/// A lock wanted. Increments travel as text. Prepare records have them like this too ([`crate::shard::lock::Locks::seal`]).
+/// A lock wanted. Increments travel as text. Prepare records have them like this too ([`crate::replica::shard::lock::Locks::seal`]).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct LockWire {
     name: LockName,
@@ -505,8 +505,8 @@ impl From<Question<'_>> for NewestAsk {
     }
 }
 
-impl From<crate::shard::read::Newest> for NewestWire {
-    fn from(newest: crate::shard::read::Newest) -> Self {
+impl From<crate::replica::shard::read::Newest> for NewestWire {
+    fn from(newest: crate::replica::shard::read::Newest) -> Self {
         let state = newest.state;
         NewestWire {
             row: state.row.as_ref().map(row_to_wire),
@@ -522,9 +522,9 @@ impl From<crate::shard::read::Newest> for NewestWire {
 }
 
 impl NewestWire {
-    pub(crate) fn into_newest(self) -> Result<crate::shard::read::Newest, TxnError> {
+    pub(crate) fn into_newest(self) -> Result<crate::replica::shard::read::Newest, TxnError> {
         let (full_bytes, deltas, delta_bytes) = self.chain;
-        Ok(crate::shard::read::Newest {
+        Ok(crate::replica::shard::read::Newest {
             state: RowState {
                 row: self.row.as_ref().map(row_from_wire).transpose()?,
                 newest: self.newest,

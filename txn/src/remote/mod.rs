@@ -32,6 +32,7 @@ mod everywhere;
 pub(crate) mod message;
 pub(crate) mod orders;
 mod page;
+pub(crate) mod peers;
 mod sequences;
 mod server;
 mod shard_ref;

@@ -20,9 +20,9 @@ use tokio::time::Instant;
 
 use super::message::Answer;
 use crate::TxnError;
-use crate::command::TransactionId;
-use crate::interrupt::Interrupt;
-use crate::placement::ShardId;
+use crate::coordinator::interrupt::Interrupt;
+use crate::replica::command::TransactionId;
+use crate::routing::placement::ShardId;
 
 /// How long an answer is remembered for a repetition of its question.
 const KEPT: Duration = Duration::from_secs(600);

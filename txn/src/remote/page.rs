@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::message::{Answer, PageAsk, row_to_wire};
 use crate::TxnError;
+use crate::coordinator::scan::BATCH_COUNT_MAX;
 use crate::node::NodeInner;
-use crate::scan::BATCH_COUNT_MAX;
-use crate::shard::stored::Stored;
+use crate::replica::shard::stored::Stored;
 
 /// How long rows are looked at for one page, if few pass.
 const LOOK_MAX: Duration = Duration::from_millis(20);

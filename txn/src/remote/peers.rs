@@ -12,7 +12,7 @@ use bytes::Bytes;
 use consensus::{Service, ServiceId, Transport, TransportError};
 
 use crate::node::NODE_BITS;
-use crate::placement::META;
+use crate::routing::placement::META;
 use crate::{Node, TxnError};
 
 /// The node of a session: its lowest bits say it, as those of a transaction's number do, so that numbers of sessions

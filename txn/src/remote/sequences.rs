@@ -9,11 +9,11 @@ use super::RemoteShard;
 use super::message::{Answer, ShardAsk};
 use super::shard_ref::ShardRef;
 use crate::TxnError;
-use crate::command::Body;
-use crate::machine::records;
 use crate::node::NodeInner;
-use crate::placement::META;
-use crate::shard::Shard;
+use crate::replica::command::Body;
+use crate::replica::machine::records;
+use crate::replica::shard::Shard;
+use crate::routing::placement::META;
 
 /// How often a state is read anew because others were faster.
 const TRIES_MAX: usize = 100;

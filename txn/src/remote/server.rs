@@ -19,17 +19,18 @@ use super::message::{
     RowAsk, ShardAsk, WaitWire, own_from_wire, row_to_wire,
 };
 use super::orders::Begin;
-use crate::command::{Epoch, TransactionId, Writes};
 use crate::commit::{Message, Reply};
-use crate::interrupt::Interrupt;
+use crate::coordinator::interrupt::Interrupt;
 use crate::locks::{AbortReason, TxnId};
 use crate::node::NodeInner;
-use crate::placement::ShardId;
-use crate::shard::Shard;
-use crate::shard::asker::Asker;
-use crate::shard::lock::Batch;
-use crate::shard::read::{Look, Question};
-use crate::shard::steps::Payload;
+use crate::replica::command::{Epoch, TransactionId, Writes};
+use crate::replica::from_consensus;
+use crate::replica::shard::Shard;
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::lock::Batch;
+use crate::replica::shard::read::{Look, Question};
+use crate::replica::shard::steps::Payload;
+use crate::routing::placement::ShardId;
 use crate::{Key, LockRequest, LockWait, TableId, TransactionOutcome, TxnError};
 
 /// How long a message of a commit waits to take the shard's answer back.
@@ -173,7 +174,7 @@ async fn answer_for_shard(
             };
             shard.reach(asker, &reach).await?;
             // Not that of applied entries: this task may have been woken before it is moved.
-            Answer::Reached(shard.group.readable_index()?)
+            Answer::Reached(shard.group.readable_index().map_err(from_consensus)?)
         }
         ShardAsk::WaitApplied { epoch, sequence } => done(shard.wait_applied(epoch, sequence).await)?,
         ShardAsk::Confirm { transaction, epoch } => done(shard.confirm(transaction, epoch).await)?,
@@ -220,7 +221,7 @@ async fn answer_for_shard(
         }
         ShardAsk::Draw { count } => Answer::Drawn(node.timestamps.draw_here(node, shard, count).await?),
         ShardAsk::Registry { everywhere } => Answer::Registry(node.registry_here(shard, everywhere).await?),
-        ShardAsk::Learn(news) => Answer::Learned(crate::paths::Paths::learn_here(node, news).await?),
+        ShardAsk::Learn(news) => Answer::Learned(crate::node::paths::Paths::learn_here(node, news).await?),
         ShardAsk::Overtake { waiter, passed } => {
             let mut core = shard.core();
             let (_, wakeups) = shard.with_table(&mut core, |table, values| table.overtake(waiter, passed, values));
@@ -501,7 +502,7 @@ async fn answer_for_node(node: &Arc<NodeInner>, ask: NodeAsk) -> Result<Answer, 
                 oldest_attempt_ms: node.live.oldest_attempt_ms(),
             }
         }
-        NodeAsk::Edges => Answer::Edges(crate::detection::edges_here(node)),
+        NodeAsk::Edges => Answer::Edges(crate::node::detection::edges_here(node)),
         NodeAsk::Locks => {
             let wire = |entry: crate::node::LockEntry| LockEntryWire {
                 session: entry.session,

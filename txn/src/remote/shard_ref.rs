@@ -12,15 +12,15 @@ use storage::mvcc::Wanted;
 
 use super::RemoteShard;
 use super::message::Reach;
-use crate::command::{Epoch, Timestamp, TransactionId, Write};
 use crate::commit::Message;
 use crate::node::NodeInner;
-use crate::placement::ShardId;
-use crate::shard::Shard;
-use crate::shard::asker::Asker;
-use crate::shard::read::{Newest, Question};
-use crate::shard::steps::Payload;
-use crate::shard::stored::Stored;
+use crate::replica::command::{Epoch, Timestamp, TransactionId, Write};
+use crate::replica::shard::Shard;
+use crate::replica::shard::asker::Asker;
+use crate::replica::shard::read::{Newest, Question};
+use crate::replica::shard::steps::Payload;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::ShardId;
 use crate::{IndexId, Key, TableId, TxnError};
 
 /// A shard's leader.

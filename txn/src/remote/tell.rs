@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use super::message::{Answer, Ask, NodeAsk, ShardAsk};
 use super::orders::Orders;
 use crate::TxnError;
-use crate::command::{TransactionId, Writes};
 use crate::commit::{Message, Reply};
 use crate::locks::TxnId;
 use crate::node::{NODE_BITS, NodeInner};
-use crate::placement::ShardId;
-use crate::shard::steps::Payload;
+use crate::replica::command::{TransactionId, Writes};
+use crate::replica::shard::steps::Payload;
+use crate::routing::placement::ShardId;
 
 /// How long a coordinator counts as on its way to decide after it has said so.
 const COMING: Duration = Duration::from_secs(4);

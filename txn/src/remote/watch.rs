@@ -22,9 +22,9 @@ use tokio::time::Instant;
 
 use super::message::{Answer, NodeAsk};
 use super::tell::{Coordinators, coordinator_of};
-use crate::command::TransactionId;
 use crate::locks::TxnId;
 use crate::node::NodeInner;
+use crate::replica::command::TransactionId;
 
 /// How often coordinators are asked.
 const EVERY: Duration = Duration::from_millis(250);

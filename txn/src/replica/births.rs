@@ -21,8 +21,8 @@ use tokio::sync::mpsc;
 
 use crate::TxnError;
 use crate::node::NodeInner;
-use crate::placement::ShardId;
 use crate::replica::Replicas;
+use crate::routing::placement::ShardId;
 
 /// How often votes are asked for: the other members open their replicas in the same moment.
 const CAMPAIGNS: u32 = 10;

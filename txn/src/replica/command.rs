@@ -6,7 +6,7 @@
 //!       Step       of a commit over several shards: Prepare, Decide, Finish, Forget (see `crate::commit`)
 //!       Stage      part of a large transaction's writes, ahead of its OnePhase, Prepare or Decide
 //!       Horizon, Fold, Collect, Sequence, Bound, Unstage: housekeeping
-//!       Split      a shard is divided among two new ones (see [`crate::shard::split`])
+//!       Split      a shard is divided among two new ones (see [`crate::replica::shard::split`])
 //! ```
 //!
 //! Writes are encoded by the leader (`storage/FORMAT.md`), so that apply copies bytes and decodes nothing. Applying is a
@@ -19,11 +19,11 @@ use storage::shape::Changes;
 
 use crate::TxnError;
 use crate::cluster::records::ClusterChange;
-use crate::division::Division;
+use crate::routing::division::Division;
 
 /// Number of a transaction, unique on its node across restarts, growing with its start.
 pub(crate) type TransactionId = u64;
-/// A point in the order of commits and snapshots (see [`crate::oracle`]).
+/// A point in the order of commits and snapshots (see [`crate::timestamp::oracle`]).
 pub(crate) type Timestamp = u64;
 
 pub(crate) use crate::commit::Decision;
@@ -38,7 +38,7 @@ pub(crate) struct Command {
     /// Position in the epoch, from 1. Apply refuses a gap: what was built on a lost proposal is lost with it (DESIGN T4).
     pub(crate) sequence: u64,
     /// What is done, in order, together or not at all. More than one if something waited for company (see
-    /// [`crate::shard::outbox`]).
+    /// [`crate::replica::shard::outbox`]).
     pub(crate) bodies: Vec<Body>,
 }
 
@@ -129,7 +129,7 @@ pub(crate) struct Step {
 
 impl Body {
     /// The transaction a command votes for, if it does, and the shard that decides.
-    pub(crate) fn vote(&self) -> Option<(crate::locks::TxnId, crate::placement::ShardId)> {
+    pub(crate) fn vote(&self) -> Option<(crate::locks::TxnId, crate::routing::placement::ShardId)> {
         match self {
             Body::Step(step) => match &step.logged {
                 Logged::Prepare(attempt, parties) => Some((attempt.txn, parties.anchor)),

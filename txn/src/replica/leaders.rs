@@ -8,8 +8,8 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
-use crate::placement::ShardId;
-use crate::shard::Shard;
+use crate::replica::shard::Shard;
+use crate::routing::placement::ShardId;
 
 /// The groups this node leads, by number.
 #[derive(Default)]

@@ -20,13 +20,14 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use crate::TxnError;
-use crate::command::Epoch;
 use crate::locks::LockConfig;
-use crate::machine::Machine;
 use crate::node::NodeInner;
-use crate::placement::{META, ShardId};
-use crate::shard::stored::Stored;
-use crate::shard::{Facts, Shard};
+use crate::replica::command::Epoch;
+use crate::replica::from_consensus;
+use crate::replica::machine::Machine;
+use crate::replica::shard::stored::Stored;
+use crate::replica::shard::{Facts, Shard};
+use crate::routing::placement::{META, ShardId};
 
 /// This node's part in one group.
 pub(crate) struct Replica {
@@ -70,7 +71,7 @@ impl Replicas {
     pub(crate) fn recorded(node: &NodeInner) -> Result<Vec<ShardId>, TxnError> {
         match node.engine.local_get(REPLICAS)? {
             None => Ok(Vec::new()),
-            Some(bytes) => crate::command::decode(&bytes),
+            Some(bytes) => crate::replica::command::decode(&bytes),
         }
     }
 
@@ -92,7 +93,7 @@ impl Replicas {
         Self::open_one(node, id, Members::Unknown).await.map(drop)
     }
 
-    /// Opens the replica of a half whose parent is cut here, unless it has been here and left (D6 of [`crate::births`]).
+    /// Opens the replica of a half whose parent is cut here, unless it has been here and left (D6 of [`crate::replica::births`]).
     pub(crate) async fn open_half(node: &Arc<NodeInner>, id: ShardId) -> Result<Option<Arc<Replica>>, TxnError> {
         let _one_at_a_time = node.replicas.changing.lock().await;
         match Self::has_left(node, id)? {
@@ -108,7 +109,10 @@ impl Replicas {
 
     /// Deletes the log and the family of a replica, as far as they are there.
     async fn delete(node: &NodeInner, id: ShardId) -> Result<(), TxnError> {
-        Ok(node.groups.remove_group(GroupId(u64::from(id))).await?)
+        node.groups
+            .remove_group(GroupId(u64::from(id)))
+            .await
+            .map_err(from_consensus)
     }
 
     /// Opens a replica of a new group with these voters; the first of them looks for votes. To be called again until the group
@@ -124,7 +128,11 @@ impl Replicas {
         }
         let replica = Self::open_one(node, id, Members::Unknown).await?;
         let leads = voters.first() == Some(&node.groups.node());
-        Ok(replica.group.found(voters.iter().copied().collect(), leads).await?)
+        replica
+            .group
+            .found(voters.iter().copied().collect(), leads)
+            .await
+            .map_err(from_consensus)
     }
 
     fn forbid_founding(node: &NodeInner, id: ShardId) -> Result<(), TxnError> {
@@ -144,7 +152,8 @@ impl Replicas {
         let group = node
             .groups
             .open_group(GroupId(u64::from(id)), machine.clone(), members)
-            .await?;
+            .await
+            .map_err(from_consensus)?;
         if id == META {
             node.open_meta(&group)?;
             node.paths.open(&facts);
@@ -190,7 +199,9 @@ impl Replicas {
         ids.retain(|known| *known != id);
         ids.extend(is_here.then_some(id));
         ids.sort_unstable();
-        Ok(node.engine.local_put(REPLICAS, &crate::command::encode(&ids)?)?)
+        Ok(node
+            .engine
+            .local_put(REPLICAS, &crate::replica::command::encode(&ids)?)?)
     }
 }
 

@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 use storage::key::{SPACE_INDEX, SPACE_ROW, parse_index_key, parse_row_key};
 
-use crate::placement::{ShardId, token};
+use crate::routing::placement::{ShardId, token};
 use crate::{IndexId, TableId, TxnError};
 
 /// Where the entries of an index are.
@@ -70,7 +70,7 @@ mod tests {
     use storage::key::{index_key, row_key};
 
     use super::*;
-    use crate::placement::Placement;
+    use crate::routing::placement::Placement;
 
     #[test]
     fn every_key_goes_where_it_is_looked_for_afterwards() {
@@ -79,7 +79,7 @@ mod tests {
             table: 20000,
             is_global,
         };
-        let mut map = crate::shard_map::ShardMap::new(1);
+        let mut map = crate::routing::shard_map::ShardMap::new(1);
         let split = map.begin(1, 0).unwrap();
         map.finish(1);
         let placement = Placement::new(1);

@@ -17,8 +17,8 @@ use smallvec::SmallVec;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::interrupt::Interrupt;
-use crate::shard_map::ShardMap;
+use crate::coordinator::interrupt::Interrupt;
+use crate::routing::shard_map::ShardMap;
 use crate::shard_set::ShardSet;
 use crate::{IndexId, LockName, TableId, TxnError};
 

@@ -18,7 +18,7 @@
 use consensus::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::placement::{NOWHERE, ShardId};
+use crate::routing::placement::{NOWHERE, ShardId};
 use crate::shard_set::ShardSet;
 
 /// Most shards that own something; beyond it none is split.
@@ -394,8 +394,11 @@ mod tests {
     #[test]
     fn records_of_before_there_were_patient_splits_are_read() {
         for (was_done, progress) in [(false, Progress::Urgent), (true, Progress::Done)] {
-            let recorded = crate::command::encode(&was_done).unwrap();
-            assert_eq!(crate::command::decode::<Progress>(&recorded).unwrap(), progress);
+            let recorded = crate::replica::command::encode(&was_done).unwrap();
+            assert_eq!(
+                crate::replica::command::decode::<Progress>(&recorded).unwrap(),
+                progress
+            );
         }
     }
 

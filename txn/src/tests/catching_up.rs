@@ -13,10 +13,10 @@ use super::growth::{Cluster, is_on};
 use super::remote::{NAMES, put};
 use super::split::{place_indexes, wait_for_shards};
 use super::*;
-use crate::births::{self, Birth};
-use crate::command::Body;
-use crate::placement::{META, ShardId};
 use crate::replica::Replicas;
+use crate::replica::births::{self, Birth};
+use crate::replica::command::Body;
+use crate::routing::placement::{META, ShardId};
 
 /// Bytes of a log between two snapshots.
 const SHORT_LOG: usize = 4096;

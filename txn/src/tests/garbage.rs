@@ -3,7 +3,7 @@
 use storage::mvcc;
 
 use super::*;
-use crate::housekeeping::tidy;
+use crate::node::housekeeping::tidy;
 
 /// A node that keeps nothing longer than a snapshot needs it.
 pub(super) async fn forgetful() -> Fixture {

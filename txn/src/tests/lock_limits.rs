@@ -1,11 +1,11 @@
 //! Locks that are lost (L9), and locks for which there is no memory (L8), as a transaction learns of it.
 
 use super::*;
-use crate::command::Writes;
-use crate::commit::{Attempt, Message, Parties, Reply};
-use crate::oracle::clock_ms;
-use crate::shard::lock::Batch;
-use crate::shard::steps::Payload;
+use crate::commit::{Message, Parties, Reply};
+use crate::replica::command::Writes;
+use crate::replica::shard::lock::Batch;
+use crate::replica::shard::steps::Payload;
+use crate::timestamp::oracle::clock_ms;
 
 /// Ends the epoch of the shard of a row, as a proposal that was rejected does.
 fn end_epoch(fixture: &Fixture, name: &str) {
@@ -132,7 +132,7 @@ async fn a_shard_refuses_locks_of_an_older_epoch_by_itself() {
     assert!(is_serialization(&granted), "a lock asked for in the epoch of before");
     let staged = shard.stage((id, clock_ms(), 0), Some(old), Vec::new()).map(drop);
     assert!(is_serialization(&staged), "a part of a large commit");
-    let attempt = Attempt::begin(inner, id);
+    let attempt = crate::coordinator::staging::begin_attempt(inner, id);
     let mut replies = inner.live.coordinate(attempt);
     let parties = |anchor, participant| Parties {
         anchor,
@@ -145,9 +145,9 @@ async fn a_shard_refuses_locks_of_an_older_epoch_by_itself() {
         };
         shard.deliver(message, payload).unwrap();
         match replies.try_recv().unwrap() {
-            crate::live::Heard::Reply(reply) => reply,
-            crate::live::Heard::Refused(error) => panic!("{error}"),
-            crate::live::Heard::Lost => panic!("the shard leads on"),
+            crate::coordinator::live::Heard::Reply(reply) => reply,
+            crate::coordinator::live::Heard::Refused(error) => panic!("{error}"),
+            crate::coordinator::live::Heard::Lost => panic!("the shard leads on"),
         }
     };
     let marked = ask(Message::Mark(attempt, parties(shard.id, shard.id + 1)));

@@ -250,7 +250,7 @@ async fn cost_of_a_known_path() {
     let rounds = 1_000_000;
     let start = std::time::Instant::now();
     for _ in 0..rounds {
-        crate::paths::register_before_lock(&transaction.inner, std::slice::from_ref(&request))
+        crate::node::paths::register_before_lock(&transaction.inner, std::slice::from_ref(&request))
             .await
             .unwrap();
     }

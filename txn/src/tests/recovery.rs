@@ -131,18 +131,18 @@ async fn what_a_dead_coordinator_prepared_is_aborted_by_its_anchor() {
 /// Records of decisions go once the horizon has passed their transactions.
 #[tokio::test]
 async fn decisions_are_forgotten_behind_the_horizon() {
-    use crate::machine::records::{Record, all};
+    use crate::replica::machine::records::{Record, all};
     let fixture = Fixture::new().await;
     let names = ["a", "b", "c", "d", "e"];
     fixture.put(&names.map(|name| (name, 1))).await;
     let decisions = || {
-        let count = |shard: &Arc<crate::shard::Shard>| all(&shard.view(), Record::Decision).unwrap().len();
+        let count = |shard: &Arc<crate::replica::shard::Shard>| all(&shard.view(), Record::Decision).unwrap().len();
         fixture.node.inner.local_leaders().iter().map(count).sum::<usize>()
     };
     assert_eq!(decisions(), 1);
     fixture.check().await;
     for shard in &fixture.node.inner.local_leaders() {
-        shard.move_horizon(crate::oracle::clock_ms() + 1).unwrap();
+        shard.move_horizon(crate::timestamp::oracle::clock_ms() + 1).unwrap();
         // The horizon is applied, then what it lets go of is proposed.
         shard.settle().await;
         shard.settle().await;
@@ -155,7 +155,7 @@ async fn decisions_are_forgotten_behind_the_horizon() {
 #[tokio::test]
 async fn a_decision_that_its_leader_forgot_can_still_be_asked_for() {
     use crate::TransactionOutcome::Committed;
-    use crate::machine::records::{Record, all};
+    use crate::replica::machine::records::{Record, all};
     let fixture = Fixture::new().await;
     let names = ["a", "b", "c", "d", "e"];
     fixture.put(&names.map(|name| (name, 1))).await;
@@ -167,7 +167,7 @@ async fn a_decision_that_its_leader_forgot_can_still_be_asked_for() {
     // The participants have finished, and said so.
     fixture.check().await;
     for shard in &fixture.node.inner.local_leaders() {
-        shard.forget_decisions(crate::oracle::clock_ms() + 2 * crate::commit::RESEND_AFTER_MS);
+        shard.forget_decisions(crate::timestamp::oracle::clock_ms() + 2 * crate::commit::RESEND_AFTER_MS);
         shard.settle().await;
         assert!(all(&shard.view(), Record::Decision).unwrap().is_empty());
     }
@@ -181,7 +181,7 @@ async fn a_decision_that_its_leader_forgot_can_still_be_asked_for() {
 #[tokio::test]
 async fn what_became_of_a_commit_can_be_asked_until_the_horizon() {
     use crate::TransactionOutcome::{Aborted, Committed, InProgress};
-    use crate::machine::records::{Record, all};
+    use crate::replica::machine::records::{Record, all};
     let fixture = Fixture::new().await;
     let names = ["a", "b", "c", "d", "e"];
     fixture.put(&names.map(|name| (name, 1))).await;
@@ -208,7 +208,9 @@ async fn what_became_of_a_commit_can_be_asked_until_the_horizon() {
     assert_eq!(outcomes(&fixture).await, known);
     assert!(fixture.begin().id() > ids[2], "numbers are never used twice");
     for shard in &fixture.node.inner.local_leaders() {
-        shard.move_horizon(crate::oracle::clock_ms() + 60_000).unwrap();
+        shard
+            .move_horizon(crate::timestamp::oracle::clock_ms() + 60_000)
+            .unwrap();
         shard.settle().await;
         shard.settle().await;
         assert!(all(&shard.view(), Record::Committed).unwrap().is_empty());

@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use consensus::{LocalTransport, Transport};
 
 use super::*;
-use crate::command::Writes;
 use crate::commit::{Attempt, Decision, HORIZON_MS, Message};
-use crate::housekeeping::horizon_ms;
 use crate::node::ClusterConfig;
-use crate::oracle::clock_ms;
-use crate::placement::META;
+use crate::node::housekeeping::horizon_ms;
 use crate::remote::ShardRef;
 use crate::remote::message::{Answer, ShardAsk};
+use crate::replica::command::Writes;
+use crate::routing::placement::META;
+use crate::timestamp::oracle::clock_ms;
 use crate::{Conditions, LockedRead, RowFilter, Selection, TransactionOutcome};
 
 pub(super) struct Cluster {
@@ -401,7 +401,7 @@ async fn a_commit_that_takes_long_holds_back_the_horizon_of_other_nodes() {
     let hours_ago = now_ms - 3 * 3_600_000;
     let attempt = Attempt {
         started_ms: hours_ago,
-        ..Attempt::begin(&node.inner, node.begin(TransactionOptions::default()).id())
+        ..crate::coordinator::staging::begin_attempt(&node.inner, node.begin(TransactionOptions::default()).id())
     };
     let _replies = node.inner.live.coordinate(attempt);
     assert!(horizon() <= now_ms - HORIZON_MS);
@@ -461,7 +461,7 @@ async fn a_leader_that_was_cut_off_does_not_say_that_it_has_finished() {
     let shard = old.placement.row(TABLE, &key("a"));
     let leader = old.local_leader(shard).unwrap();
     let transaction = coordinator.begin(TransactionOptions::default());
-    let attempt = Attempt::begin(&coordinator.inner, transaction.id());
+    let attempt = crate::coordinator::staging::begin_attempt(&coordinator.inner, transaction.id());
     let finish = async || {
         let ask = ShardAsk::Deliver {
             message: Message::Finish(attempt, Decision::Commit(1), META),

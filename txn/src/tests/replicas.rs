@@ -8,10 +8,10 @@ use super::*;
 use crate::ShardSet;
 use crate::cluster::records::ClusterChange;
 use crate::cluster::{Overview, ShardStatus};
-use crate::command::{Body, decode, encode};
-use crate::placement::META;
 use crate::replica::Replicas;
-use crate::shard_map::Split;
+use crate::replica::command::{Body, decode, encode};
+use crate::routing::placement::META;
+use crate::routing::shard_map::Split;
 
 /// Rows of each table.
 const NAMES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];

@@ -1,7 +1,7 @@
 //! Transactions larger than a command may be: what goes ahead of their commit is seen by nobody, all or nothing of it stays.
 
 use super::*;
-use crate::machine::staged;
+use crate::replica::machine::staged;
 
 /// Rows of a megabyte; with four shards more than one command may carry on each.
 const ROWS: usize = 40;
@@ -127,7 +127,7 @@ async fn a_row_that_no_replica_could_be_sent_is_refused_before_it_is_logged() {
     let transaction = fixture.begin();
     transaction.begin_statement(true).await.unwrap();
     lock_row(&transaction, "big", Mode::Exclusive).await.unwrap();
-    let text = "x".repeat(crate::staging::VERSION_BYTES_MAX);
+    let text = "x".repeat(crate::coordinator::staging::VERSION_BYTES_MAX);
     let row = vec![Datum::from("big"), Datum::Int8(1), Datum::Text(text.into())];
     transaction.write(TABLE, &key("big"), RowWrite::Put(row)).unwrap();
     let refused = transaction.commit().await.unwrap_err();

@@ -35,12 +35,12 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
-use crate::command::Timestamp;
 use crate::node::NodeInner;
-use crate::placement::{META, ShardId};
 use crate::remote::ShardRef;
 use crate::remote::message::{Answer, NodeAsk};
-use crate::shard::stored::Stored;
+use crate::replica::command::Timestamp;
+use crate::replica::shard::stored::Stored;
+use crate::routing::placement::{META, ShardId};
 use crate::{ShardSet, TableId};
 
 /// Time between two rounds.

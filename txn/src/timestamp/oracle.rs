@@ -4,7 +4,7 @@
 //! every earlier one of the node. None is handed out at or above the *bound*, which the meta group keeps durable ahead
 //! of the clock; a restart begins at the bound, hence above everything handed out before.
 //!
-//! Only the leader of the meta group draws from it; [`crate::timestamps`] is where everybody asks.
+//! Only the leader of the meta group draws from it; [`crate::timestamp::timestamps`] is where everybody asks.
 //!
 //! ```text
 //!   last ──► drawn so far        near the bound the clock is no longer followed, only counted,
@@ -37,7 +37,7 @@ pub(crate) struct Oracle {
 
 /// The clock in milliseconds since 1970.
 pub(crate) fn clock_ms() -> u64 {
-    crate::clock::now_ms()
+    crate::timestamp::clock::now_ms()
 }
 
 /// The clock in timestamp units.

@@ -18,13 +18,13 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::TxnError;
-use crate::command::Timestamp;
-use crate::housekeeping::extend_bound;
 use crate::node::NodeInner;
-use crate::oracle::Oracle;
-use crate::placement::META;
+use crate::node::housekeeping::extend_bound;
 use crate::remote::message::{Answer, ShardAsk};
-use crate::shard::Shard;
+use crate::replica::command::Timestamp;
+use crate::replica::shard::Shard;
+use crate::routing::placement::META;
+use crate::timestamp::oracle::Oracle;
 
 /// How long the leader of the meta group tries to answer: it may have to lease timestamps first.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -96,13 +96,13 @@ impl<'a> Binder<'a> {
     }
 
     /// Leaves the calls of a function as they are, to be found.
-    pub(crate) fn keeping(mut self, routine: u32) -> Self {
+    pub fn keeping(mut self, routine: u32) -> Self {
         self.inlining.push(routine);
         self
     }
 
     /// Reads with the rights of a view's owner.
-    pub(crate) fn for_owner_of(mut self, view: u32) -> Self {
+    pub fn for_owner_of(mut self, view: u32) -> Self {
         self.views.push(view);
         self
     }

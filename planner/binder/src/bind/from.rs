@@ -324,7 +324,7 @@ impl Binder<'_> {
         let row_of_sequence;
         let relation = match relation.kind {
             RelationKind::Sequence => {
-                row_of_sequence = Arc::new(crate::system::sequence_row(relation));
+                row_of_sequence = Arc::new(crate::catalog::system::sequence_row(relation));
                 &row_of_sequence
             }
             _ => relation,

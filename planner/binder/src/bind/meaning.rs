@@ -21,8 +21,8 @@ use sqlparser::ast::{Ident, Spanned, VisitMut, VisitorMut};
 
 use crate::bound::{Expr, ExprKind, Rel};
 use crate::catalog::Relation;
+use crate::deparse::objects::quote_ident;
 use crate::parse::forms;
-use crate::system::deparse::quote_ident;
 use crate::{SqlError, SqlResult, stored};
 
 use super::Binder;
@@ -56,28 +56,31 @@ struct Reference {
 }
 
 /// A query as it is stored.
-pub(crate) struct StoredQuery {
-    pub(crate) text: String,
+pub struct StoredQuery {
+    /// The text to store.
+    pub text: String,
     /// The relations it names.
-    pub(crate) relations: Vec<u32>,
+    pub relations: Vec<u32>,
 }
 
 /// A stored query, bound again to be shown.
-pub(crate) struct ShownQuery {
-    pub(crate) query: sql::Query,
-    pub(crate) rel: Rel,
+pub struct ShownQuery {
+    /// The syntax tree.
+    pub query: sql::Query,
+    /// The bound query.
+    pub rel: Rel,
     meanings: Box<Meanings>,
     source: Source,
 }
 
 impl ShownQuery {
     /// What an expression of a clause was bound to.
-    pub(crate) fn expr(&self, expr: &sql::Expr) -> Option<&Expr> {
+    pub fn expr(&self, expr: &sql::Expr) -> Option<&Expr> {
         self.meanings.exprs.get(&self.source.position(expr.span().start)?)
     }
 
     /// Its columns as it names them, by where they stand.
-    pub(crate) fn columns(&self) -> impl Iterator<Item = (u32, String)> {
+    pub fn columns(&self) -> impl Iterator<Item = (u32, String)> {
         let columns = self.meanings.columns.iter();
         columns.map(|(position, reference)| {
             let column = quote_ident(&reference.column);
@@ -90,7 +93,7 @@ impl ShownQuery {
     }
 
     /// The relation that a name in FROM means.
-    pub(crate) fn relation(&self, name: &sql::ObjectName) -> Option<u32> {
+    pub fn relation(&self, name: &sql::ObjectName) -> Option<u32> {
         let (_, plain) = forms::only(name);
         let ident = plain.first()?.as_ident()?;
         let position = self.source.position(ident.span.start)?;
@@ -99,7 +102,8 @@ impl ShownQuery {
 }
 
 /// What is renamed.
-pub(crate) enum Renaming<'a> {
+#[allow(missing_docs, reason = "the old and new names")]
+pub enum Renaming<'a> {
     /// A relation has another name, perhaps in another schema.
     Relation { id: u32, schema: &'a str, name: &'a str },
     /// A column of a relation and of those that inherit it.
@@ -108,7 +112,7 @@ pub(crate) enum Renaming<'a> {
 
 impl Binder<'_> {
     /// Binds a query of a statement, and writes it as it is to be stored.
-    pub(crate) fn bind_to_store(
+    pub fn bind_to_store(
         &mut self,
         query: &sql::Query,
         text: &Arc<str>,
@@ -130,7 +134,7 @@ impl Binder<'_> {
     ///
     /// # Errors
     /// 0A000 for a column that a join of the view merges.
-    pub(crate) fn renamed_query(&mut self, view: &Relation, renaming: &Renaming<'_>) -> SqlResult<Option<String>> {
+    pub fn renamed_query(&mut self, view: &Relation, renaming: &Renaming<'_>) -> SqlResult<Option<String>> {
         let Some(ShownQuery { query, meanings, .. }) = self.shown_query(view) else {
             return Ok(None);
         };
@@ -152,7 +156,7 @@ impl Binder<'_> {
     }
 
     /// Binds a view's query with all that is to be known of it; `None` if it does not bind any more.
-    pub(crate) fn shown_query(&mut self, view: &Relation) -> Option<ShownQuery> {
+    pub fn shown_query(&mut self, view: &Relation) -> Option<ShownQuery> {
         let text: Arc<str> = view.view.as_deref()?.into();
         let parsed = crate::parse::parse(&text).ok()?;
         let sql::Statement::Query(query) = &*parsed.first()?.ast else {
@@ -410,7 +414,7 @@ impl VisitorMut for Writer<'_, '_> {
 }
 
 /// A name as it is written in a stored query; it stands nowhere.
-pub(crate) fn written(name: &str) -> Ident {
+pub fn written(name: &str) -> Ident {
     match quote_ident(name) == name {
         true => Ident::new(name),
         false => Ident::with_quote('"', name),

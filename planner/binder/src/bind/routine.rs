@@ -11,7 +11,7 @@ use crate::bound::visit::{for_each_child_mut, for_each_input_mut, for_each_own_e
 use crate::bound::{Expr, ExprKind, FunctionCall, OutputColumn, Query, Rel};
 use crate::catalog::Routine;
 use crate::functions::{CastContext, Function, Volatility};
-use crate::statement::Parsed;
+use crate::parse::Parsed;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -82,7 +82,7 @@ impl Binder<'_> {
     ///
     /// # Errors
     /// What binding reports, with a position in the client's text only; 42P13 if it does not give the result.
-    pub(crate) fn bind_routine(
+    pub fn bind_routine(
         &mut self,
         routine: &Routine,
         statement: &Parsed,
@@ -277,7 +277,7 @@ impl Binder<'_> {
 }
 
 /// Puts arguments in the place of a body's parameters.
-pub(crate) fn give(expr: &mut Expr, args: &[Expr]) {
+pub fn give(expr: &mut Expr, args: &[Expr]) {
     // An argument may hold parameters of the statement around: those are not looked at again.
     if let ExprKind::Parameter(index) = expr.kind {
         if let Some(arg) = args.get(index) {

@@ -7,7 +7,7 @@ use sqlparser::ast as sql;
 use crate::bound::{ColumnId, Expr, Query, Rel};
 use crate::catalog::Relation;
 use crate::functions::CastContext;
-use crate::statement::Parsed;
+use crate::parse::Parsed;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;

@@ -161,7 +161,7 @@ impl Binder<'_> {
 }
 
 /// The name PostgreSQL gives an output column; `None` is `?column?`.
-pub(crate) fn column_name(expr: &sql::Expr) -> Option<String> {
+pub fn column_name(expr: &sql::Expr) -> Option<String> {
     strong_name(expr).map(|(name, _)| name)
 }
 

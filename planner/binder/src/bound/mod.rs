@@ -14,10 +14,10 @@ pub mod columns;
 pub mod expr;
 pub mod modify;
 pub mod rel;
-pub mod shape;
 pub mod tables;
 pub mod visit;
 
 pub use expr::*;
 pub use modify::*;
+pub use planner_types::shape;
 pub use rel::*;

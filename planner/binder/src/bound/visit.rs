@@ -241,3 +241,16 @@ pub fn for_each_expr<'e>(expr: &'e Expr, visit: &mut dyn FnMut(&'e Expr)) {
     visit(expr);
     for_each_child(expr, &mut |child| for_each_expr(child, visit));
 }
+
+/// Calls `visit` with a relation, its inputs, and those of the subqueries in its expressions.
+pub fn for_each_rel(rel: &Rel, visit: &mut dyn FnMut(&Rel)) {
+    visit(rel);
+    for_each_own_expr(rel, &mut |expr| {
+        for_each_expr(expr, &mut |expr| {
+            if let ExprKind::Subquery(subquery) = &expr.kind {
+                for_each_rel(&subquery.rel, visit);
+            }
+        });
+    });
+    for_each_input(rel, &mut |input| for_each_rel(input, visit));
+}

@@ -10,24 +10,25 @@
 //! ```
 
 pub mod acl;
-mod claim;
 pub mod family;
-pub mod registry;
+mod index_labels;
 pub mod relation;
 pub mod routine;
+pub mod system;
+mod system_columns;
 pub mod user_type;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 pub use acl::{Acl, Guarded, ObjectClass};
-pub(crate) use claim::{Claim, claimed};
 pub use family::{BoundText, EdgeText, Family, Origin, PartitionKey, PartitionKeyPart, Strategy};
+pub use index_labels::{distinct_label, expression_label};
 pub use relation::*;
 pub use routine::{ArgMode, Routine, RoutineArg, RoutineBody};
 pub use user_type::{CompiledCheck, Domain, DomainCheck, UserType, UserTypeKind};
 
-use txn::{Key, ShardSet};
+use txn_core::{Key, ShardSet};
 
 use crate::eval::SessionView;
 use crate::functions::Function;
@@ -88,7 +89,7 @@ pub struct Catalog {
     /// Table → its children by INHERITS or PARTITION OF, in the order of their ids.
     pub children: HashMap<u32, Vec<u32>>,
     /// Stored text of each object, by its key in the registry: tells what has changed, and what need not be decoded again.
-    pub(crate) texts: HashMap<Key, Arc<str>>,
+    pub texts: HashMap<Key, Arc<str>>,
 }
 
 /// A database.
@@ -432,6 +433,24 @@ fn split_at(text: &str, separator: char) -> Vec<String> {
     names.push(name);
     names.retain(|name| !name.is_empty());
     names
+}
+
+impl Catalog {
+    /// Whether a session has temporary tables that COMMIT empties or drops.
+    pub fn has_on_commit(&self, session: &dyn SessionView) -> bool {
+        self.temporary_schema(session).is_some_and(|schema| {
+            self.relations
+                .values()
+                .any(|relation| relation.schema == schema.id && relation.on_commit != OnCommit::PreserveRows)
+        })
+    }
+
+    /// The relations of a schema.
+    pub fn inside(&self, schema: u32) -> impl Iterator<Item = &Arc<Relation>> {
+        self.relations
+            .values()
+            .filter(move |relation| relation.schema == schema)
+    }
 }
 
 #[cfg(test)]

@@ -155,7 +155,7 @@ pub struct Constraint {
 
 impl Constraint {
     /// What a child has of it, under an id of its own.
-    pub(crate) fn inherited(&self, id: u32) -> Constraint {
+    pub fn inherited(&self, id: u32) -> Constraint {
         Constraint {
             id,
             name: self.name.clone(),
@@ -468,3 +468,16 @@ impl Relation {
 
 /// Rows of a system relation, computed when it is scanned.
 pub type SystemRows = Vec<Vec<Datum>>;
+
+impl From<&sqlparser::ast::ReferentialAction> for ReferentialAction {
+    fn from(action: &sqlparser::ast::ReferentialAction) -> Self {
+        use sqlparser::ast::ReferentialAction as Ast;
+        match action {
+            Ast::Restrict => Self::Restrict,
+            Ast::Cascade => Self::Cascade,
+            Ast::SetNull => Self::SetNull,
+            Ast::NoAction => Self::NoAction,
+            Ast::SetDefault => Self::SetDefault,
+        }
+    }
+}

@@ -135,7 +135,7 @@ impl Routine {
     ///
     /// # Errors
     /// What parsing them reports.
-    pub fn statements(&self) -> SqlResult<Vec<crate::statement::Parsed>> {
+    pub fn statements(&self) -> SqlResult<Vec<crate::parse::Parsed>> {
         match &self.body {
             RoutineBody::Statements(text) => parse::check(text).and_then(|()| parse::parse(text)),
             RoutineBody::Return(expression) => parse::parse(&format!("SELECT {expression}")),

@@ -4,10 +4,9 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
-use storage::Datum;
 
 use crate::eval::SessionView;
-use crate::modify::program::RowProgram;
+use crate::row_program::RowProgram;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// A domain or an enum. The kind is also in its OID: see [`crate::types::user`].
@@ -128,40 +127,4 @@ pub fn labels(type_oid: u32, session: &dyn SessionView) -> SqlResult<Vec<(u32, S
             format!("cache lookup failed for type {type_oid}"),
         )),
     }
-}
-
-/// Reads an enum's value.
-///
-/// # Errors
-/// 22P02 for a label that is not one of its.
-pub fn enum_input(type_oid: u32, text: &str, session: &dyn SessionView) -> SqlResult<Datum> {
-    let found = labels(type_oid, session)?.into_iter().find(|(_, label)| label == text);
-    match found {
-        Some((number, _)) => Ok(Datum::Oid(number)),
-        None => {
-            let name = session
-                .object_name(crate::types::oid::REGTYPE, type_oid)
-                .unwrap_or_default();
-            Err(SqlError::new(
-                SqlState::INVALID_TEXT_REPRESENTATION,
-                format!("invalid input value for enum {name}: \"{text}\""),
-            ))
-        }
-    }
-}
-
-/// The label of an enum's value.
-///
-/// # Errors
-/// XX001 for a number that has no label.
-pub fn enum_output(type_oid: u32, value: u32, session: &dyn SessionView) -> SqlResult<String> {
-    let found = labels(type_oid, session)?
-        .into_iter()
-        .find(|(number, _)| *number == value);
-    found.map(|(_, label)| label).ok_or_else(|| {
-        SqlError::new(
-            SqlState::DATA_CORRUPTED,
-            format!("invalid internal value for enum: {value}"),
-        )
-    })
 }

@@ -9,25 +9,27 @@ use crate::Type;
 use crate::bound::{
     AggregateCall, ColumnId, Comparison, Expr, ExprKind, SortKey, Subquery, SubqueryKind, Subscript, WindowCall,
 };
+use crate::deparse::objects::quote_ident;
+use crate::deparse::signature;
 use crate::eval::SessionView;
 use crate::functions::{self, DOMAIN_CHECK, Function};
-use crate::system::deparse::quote_ident;
-use crate::system::signature;
 use crate::types::{self, format_type, oid};
 
 /// Writes expressions of one statement.
 #[derive(Clone, Copy)]
-pub(crate) struct Deparser<'a> {
-    pub(crate) names: &'a Names,
-    pub(crate) session: &'a dyn SessionView,
+pub struct Deparser<'a> {
+    /// Names of columns and subqueries.
+    pub names: &'a Names,
+    /// The session, for the output of literals and names.
+    pub session: &'a dyn SessionView,
     /// Columns of the relation a scan's conditions stand at: those go without their table, all others with it.
-    pub(crate) own: Option<&'a [ColumnId]>,
+    pub own: Option<&'a [ColumnId]>,
     /// At the aggregation itself: aggregates stand as they are.
-    pub(crate) at_aggregate: bool,
+    pub at_aggregate: bool,
     /// Columns that a step gives.
-    pub(crate) is_output: bool,
+    pub is_output: bool,
     /// Only the parentheses a reader needs, as `pg_get_expr(…, true)` prints them.
-    pub(crate) pretty: bool,
+    pub pretty: bool,
 }
 
 /// What an expression is an operand of.
@@ -46,7 +48,7 @@ enum Parent {
 
 impl<'a> Deparser<'a> {
     /// A writer for a statement.
-    pub(crate) fn new(names: &'a Names, session: &'a dyn SessionView) -> Self {
+    pub fn new(names: &'a Names, session: &'a dyn SessionView) -> Self {
         Self {
             names,
             session,
@@ -58,14 +60,14 @@ impl<'a> Deparser<'a> {
     }
 
     /// An expression.
-    pub(crate) fn text(&self, expr: &Expr) -> String {
+    pub fn text(&self, expr: &Expr) -> String {
         let mut out = String::new();
         self.write(expr, &mut out);
         out
     }
 
     /// Conditions that all hold.
-    pub(crate) fn conditions(&self, conjuncts: &[Expr]) -> String {
+    pub fn conditions(&self, conjuncts: &[Expr]) -> String {
         match conjuncts {
             [only] => self.text(only),
             several => {
@@ -76,7 +78,7 @@ impl<'a> Deparser<'a> {
     }
 
     /// Sort keys; what is computed below stands in parentheses, as in PostgreSQL.
-    pub(crate) fn sort_keys(&self, keys: &[SortKey]) -> Vec<String> {
+    pub fn sort_keys(&self, keys: &[SortKey]) -> Vec<String> {
         let key = |key: &SortKey| {
             let text = match &key.expr.kind {
                 ExprKind::Column(_) => self.text(&key.expr),
@@ -94,14 +96,14 @@ impl<'a> Deparser<'a> {
     }
 
     /// A column by its id.
-    pub(crate) fn column(&self, column: ColumnId) -> String {
+    pub fn column(&self, column: ColumnId) -> String {
         let mut out = String::new();
         self.write_column(column, &mut out);
         out
     }
 
     /// A column that a step hands on: what was computed below stands in parentheses.
-    pub(crate) fn handed_on(&self, column: ColumnId) -> String {
+    pub fn handed_on(&self, column: ColumnId) -> String {
         let writer = Self {
             is_output: true,
             ..*self
@@ -110,7 +112,7 @@ impl<'a> Deparser<'a> {
     }
 
     /// A column of a select list: what is computed there stands as it is.
-    pub(crate) fn output(&self, column: ColumnId) -> String {
+    pub fn output(&self, column: ColumnId) -> String {
         let writer = Self {
             is_output: true,
             ..*self

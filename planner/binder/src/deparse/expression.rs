@@ -4,9 +4,9 @@
 
 use crate::bind::{OverRelation, Purpose};
 use crate::catalog::{Catalog, Relation};
+use crate::deparse::bound::Deparser;
+use crate::deparse::names::Names;
 use crate::eval::SessionView;
-use crate::explain::deparse::Deparser;
-use crate::explain::names::Names;
 use crate::types::oid;
 use crate::{Type, stored};
 

@@ -6,12 +6,13 @@ use ahash::{AHashMap, AHashSet};
 use parking_lot::Mutex;
 
 use crate::Type;
+use crate::bound::visit::for_each_rel;
 use crate::bound::{AggregateCall, ColumnId, CteId, Expr, OutputColumn, Rel, Subquery, WindowCall};
-use crate::relational::rewrite::inline::for_each_rel;
 use crate::types::oid;
 
 /// What a column is called.
-pub(crate) enum Name {
+#[allow(missing_docs, reason = "the parts of a qualified name")]
+pub enum Name {
     /// A column of a relation in FROM.
     Column { table: String, column: String },
     /// A computed column: its expression.
@@ -26,25 +27,25 @@ pub(crate) enum Name {
 
 /// A subquery of an expression, as the plan numbers it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SubplanName {
+pub struct SubplanName {
     /// Its number in the statement.
-    pub(crate) number: usize,
+    pub number: usize,
     /// Parameter that holds the value of a subquery run once (`InitPlan`).
-    pub(crate) initial: Option<usize>,
+    pub initial: Option<usize>,
     /// Uses no outer columns.
     pub(crate) is_free: bool,
 }
 
 impl SubplanName {
     /// `InitPlan 1 (returns $0)`
-    pub(crate) fn title(&self, parameter: usize) -> String {
+    pub fn title(&self, parameter: usize) -> String {
         format!("InitPlan {} (returns ${parameter})", self.number)
     }
 }
 
 /// Names of one statement.
 #[derive(Default)]
-pub(crate) struct Names {
+pub struct Names {
     columns: AHashMap<ColumnId, Name>,
     /// Columns of type varchar.
     varchars: AHashSet<ColumnId>,
@@ -53,7 +54,7 @@ pub(crate) struct Names {
     /// VERBOSE: with their table always, but for those that a step gives.
     pub(crate) verbose: bool,
     /// Columns of a stored query as it names them, by where they stand in it.
-    pub(crate) written: AHashMap<u32, String>,
+    pub written: AHashMap<u32, String>,
     /// First columns of the references to a CTE inside of its own definition.
     working: AHashSet<ColumnId>,
     /// Names of CTEs.
@@ -67,7 +68,7 @@ pub(crate) struct Names {
 
 impl Names {
     /// Names of a rewritten query.
-    pub(crate) fn of_query(rel: &Rel, verbose: bool) -> Names {
+    pub fn of_query(rel: &Rel, verbose: bool) -> Names {
         let mut names = Names::default();
         let mut relations = 0;
         for_each_rel(rel, &mut |rel| relations += names.add(rel));
@@ -240,22 +241,22 @@ impl Names {
     }
 
     /// Names a column that came up while the plan was built.
-    pub(crate) fn set_late(&self, column: ColumnId, text: String) {
+    pub fn set_late(&self, column: ColumnId, text: String) {
         self.late.lock().insert(column, text);
     }
 
     /// The name of a CTE.
-    pub(crate) fn cte(&self, cte: CteId) -> &str {
+    pub fn cte(&self, cte: CteId) -> &str {
         self.ctes.get(&cte).map_or("", String::as_str)
     }
 
     /// Whether a reference reads the working table of the recursion around it.
-    pub(crate) fn is_working(&self, columns: &[OutputColumn]) -> bool {
+    pub fn is_working(&self, columns: &[OutputColumn]) -> bool {
         columns.first().is_some_and(|column| self.working.contains(&column.id))
     }
 
     /// Numbers a subquery; the same number for the same one. `initial`: run once, and its value is a parameter.
-    pub(crate) fn number(&self, subquery: &Subquery, is_free: bool, initial: bool) -> SubplanName {
+    pub fn number(&self, subquery: &Subquery, is_free: bool, initial: bool) -> SubplanName {
         let key = key_of(subquery);
         if let Some(known) = self.subplans.lock().get(&key) {
             return *known;
@@ -270,7 +271,7 @@ impl Names {
     }
 
     /// The name of a subquery that was numbered.
-    pub(crate) fn subplan(&self, subquery: &Subquery) -> Option<SubplanName> {
+    pub fn subplan(&self, subquery: &Subquery) -> Option<SubplanName> {
         self.subplans.lock().get(&key_of(subquery)).copied()
     }
 }

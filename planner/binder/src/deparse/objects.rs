@@ -8,20 +8,7 @@ use crate::catalog::{
     Catalog, Column, Constraint, ConstraintKind, Deferral, Index, IndexSource, ReferentialAction, Relation,
 };
 use crate::eval::SessionView;
-
-/// An identifier, quoted if it must be.
-pub fn quote_ident(name: &str) -> String {
-    let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase() || c == '_')
-        && name
-            .chars()
-            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
-        && !crate::parse::is_reserved(name);
-    if is_plain {
-        name.to_string()
-    } else {
-        format!("\"{}\"", name.replace('"', "\"\""))
-    }
-}
+pub use crate::types::quote_ident;
 
 /// A relation's name, with its schema unless the search path finds it without.
 pub fn relation_name(catalog: &Catalog, session: &dyn SessionView, relation: &Relation) -> String {

@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 
-use super::deparse::quote_ident;
 use super::expression;
+use super::objects::quote_ident;
 use crate::Type;
 use crate::catalog::{ArgMode, Catalog, Routine, RoutineArg, RoutineBody};
 use crate::eval::SessionView;
 use crate::functions::{self, Function};
 use crate::types::{format_type, oid, reg};
+use crate::{SqlError, SqlResult, SqlState};
 
 /// A type's name, those of users included.
 pub fn type_name(session: &dyn SessionView, ty: Type) -> String {
@@ -167,4 +168,29 @@ fn built_in_arguments(function: &Function) -> String {
         }
     };
     function.args.iter().enumerate().map(one).collect::<Vec<_>>().join(", ")
+}
+
+/// A function that a user defined, by its name and what it is called with.
+///
+/// # Errors
+/// 42725 if no arguments are given and several functions have the name.
+pub fn routine_oid(name: &str, args: Option<&[u32]>, session: &dyn SessionView) -> SqlResult<Option<u32>> {
+    let Some(catalog) = session.catalog().filter(|catalog| !catalog.routines.is_empty()) else {
+        return Ok(None);
+    };
+    let parts = crate::catalog::split_name(name);
+    let (schema, function) = match parts.as_slice() {
+        [function] => (None, function),
+        [schema, function] => (Some(schema.as_str()), function),
+        _ => return Ok(None),
+    };
+    let mut found = catalog.routines_named(session, schema, function);
+    found.retain(|function| args.is_none_or(|args| function.args == args));
+    if found.len() > 1 && args.is_none() {
+        return Err(SqlError::new(
+            SqlState::AMBIGUOUS_FUNCTION,
+            format!("more than one function named \"{name}\""),
+        ));
+    }
+    Ok(found.first().map(|function| function.oid))
 }

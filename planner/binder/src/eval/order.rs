@@ -21,7 +21,7 @@ pub fn compare(left: &Datum, right: &Datum) -> Ordering {
 }
 
 /// The value of an integer type.
-pub(crate) fn integer(datum: &Datum) -> Option<i64> {
+pub fn integer(datum: &Datum) -> Option<i64> {
     match datum {
         Datum::Int2(value) => Some(i64::from(*value)),
         Datum::Int4(value) => Some(i64::from(*value)),

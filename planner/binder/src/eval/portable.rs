@@ -33,7 +33,7 @@ pub(crate) struct BinaryWire {
 
 impl Program {
     /// Whether another node computes the same, given parameters, outer values, the settings of formats, and the time.
-    pub(crate) fn is_portable(&self) -> bool {
+    pub fn is_portable(&self) -> bool {
         !self.has_subquery && !self.is_volatile && self.root.is_portable(DEPTH_MAX)
     }
 }
@@ -120,7 +120,7 @@ fn is_built_in(type_oid: u32) -> bool {
 }
 
 /// The function that another node called by its OID.
-pub(crate) fn function(oid: u32) -> Result<&'static Function, SqlError> {
+pub fn function(oid: u32) -> Result<&'static Function, SqlError> {
     functions::by_oid(oid).ok_or_else(|| {
         SqlError::new(
             SqlState::INTERNAL_ERROR,
@@ -186,7 +186,8 @@ impl TryFrom<BinaryWire> for Binary {
     }
 }
 
-pub(crate) fn unexpected(function: &Function) -> SqlError {
+/// The error for a function of a kind that may not stand where it does.
+pub fn unexpected(function: &Function) -> SqlError {
     SqlError::new(
         SqlState::INTERNAL_ERROR,
         format!("function {} of another node has no place there", function.name),
@@ -212,19 +213,21 @@ pub(crate) mod datum {
 }
 
 /// Values as they travel.
-pub(crate) mod row {
+pub mod row {
     use bytes::Bytes;
     use serde::{Deserialize, Deserializer, Serializer, de};
     use storage::Datum;
     use storage::version::{decode_row, encode_row};
 
-    pub(crate) fn serialize<S: Serializer>(values: &[Datum], serializer: S) -> Result<S::Ok, S::Error> {
+    /// Writes the values as an encoded row.
+    pub fn serialize<S: Serializer>(values: &[Datum], serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();
         encode_row(&mut bytes, values);
         serializer.serialize_bytes(&bytes)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: From<Vec<Datum>>>(deserializer: D) -> Result<T, D::Error> {
+    /// Reads what [`serialize`] wrote.
+    pub fn deserialize<'de, D: Deserializer<'de>, T: From<Vec<Datum>>>(deserializer: D) -> Result<T, D::Error> {
         let values = decode_row(&Bytes::deserialize(deserializer)?).map_err(de::Error::custom)?;
         Ok(values.into())
     }
@@ -289,6 +292,7 @@ mod tests {
 
     #[test]
     fn a_program_gives_the_same_after_its_journey() {
+        planner_functions::install();
         let members = (1..20).map(|member| Expr {
             kind: ExprKind::Literal(Datum::Int4(member)),
             ty: Type::INT4,
@@ -334,6 +338,7 @@ mod tests {
 
     #[test]
     fn what_looks_at_the_session_stays_at_home() {
+        planner_functions::install();
         let user = call("current_user", &[], vec![], Type::new(oid::NAME));
         let random = call("random", &[], vec![], Type::FLOAT8);
         let now = call("now", &[], vec![], Type::TIMESTAMPTZ);

@@ -13,7 +13,8 @@ use crate::functions::{CallContext, Function};
 /// Other nodes can be sent those that are portable.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Program {
-    pub(crate) root: Node,
+    /// The expression.
+    pub root: Node,
     pub(crate) ty: Type,
     pub(crate) has_subquery: bool,
     pub(crate) is_volatile: bool,
@@ -84,21 +85,22 @@ pub(crate) type ScalarBody = fn(&mut CallContext<'_>, &[Datum]) -> SqlResult<Dat
 /// A call with everything it needs at hand.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(into = "CallWire", try_from = "CallWire")]
-pub(crate) struct Call {
-    pub(crate) function: &'static Function,
-    pub(crate) body: ScalarBody,
-    pub(crate) strict: bool,
-    pub(crate) args: Box<[Node]>,
-    pub(crate) types: Box<[Type]>,
-    pub(crate) result: Type,
+#[allow(missing_docs, reason = "the compiled forms of `bound::ExprKind`")]
+pub struct Call {
+    pub function: &'static Function,
+    pub body: ScalarBody,
+    pub strict: bool,
+    pub args: Box<[Node]>,
+    pub types: Box<[Type]>,
+    pub result: Type,
     /// Where the value is kept while the row is suspended (E3).
-    pub(crate) memo: Option<usize>,
+    pub memo: Option<usize>,
 }
 
 /// A function applied to values that are not arguments of a call node: IS DISTINCT, NULLIF, ANY, row comparison.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(into = "BinaryWire", try_from = "BinaryWire")]
-pub(crate) struct Binary {
+pub struct Binary {
     pub(crate) function: &'static Function,
     pub(crate) body: ScalarBody,
     pub(crate) strict: bool,
@@ -107,14 +109,17 @@ pub(crate) struct Binary {
 
 /// Integer arithmetic that needs no call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Arithmetic {
+#[allow(missing_docs, reason = "the compiled forms of `bound::ExprKind`")]
+pub enum Arithmetic {
     Add,
     Subtract,
     Multiply,
 }
 
+/// A node of a compiled expression.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Node {
+#[allow(missing_docs, reason = "the compiled forms of `bound::ExprKind`")]
+pub enum Node {
     Literal(#[serde(with = "portable::datum")] Datum),
     Parameter(usize),
     Slot(usize),
@@ -229,22 +234,26 @@ pub(crate) enum Node {
     Subquery(Box<SubqueryNode>),
 }
 
+/// One pair of fields in a comparison of rows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct PairNode {
+pub struct PairNode {
     pub(crate) left: Node,
     pub(crate) right: Node,
     pub(crate) equal: Binary,
     pub(crate) less: Binary,
 }
 
+/// One subscript of an array.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum SubscriptNode {
+#[allow(missing_docs, reason = "the compiled forms of `bound::ExprKind`")]
+pub enum SubscriptNode {
     Index(Node),
     Slice(Option<Node>, Option<Node>),
 }
 
+/// A subquery in an expression.
 #[derive(Clone, Debug)]
-pub(crate) struct SubqueryNode {
+pub struct SubqueryNode {
     pub(crate) index: usize,
     pub(crate) outer: Box<[Node]>,
     pub(crate) kind: SubqueryUse,
@@ -273,7 +282,7 @@ pub(crate) enum SubqueryUse {
 
 impl Program {
     /// The conjunction of conditions.
-    pub(crate) fn all(conditions: &[Program]) -> Self {
+    pub fn all(conditions: &[Program]) -> Self {
         match conditions {
             [one] => one.clone(),
             several => Self {
@@ -286,12 +295,12 @@ impl Program {
     }
 
     /// Whether trailing blanks are dropped from the value.
-    pub(crate) fn trims(&self) -> bool {
+    pub fn trims(&self) -> bool {
         matches!(self.root, Node::TrimBlanks(_))
     }
 
     /// A part of a program as a program of its own.
-    pub(crate) fn of_node(root: Node) -> Self {
+    pub fn of_node(root: Node) -> Self {
         Self {
             root,
             ty: Type::UNKNOWN,
@@ -303,7 +312,7 @@ impl Program {
 
 impl Node {
     /// Calls `visit` with every slot that is read.
-    pub(crate) fn for_each_slot(&self, visit: &mut dyn FnMut(usize)) {
+    pub fn for_each_slot(&self, visit: &mut dyn FnMut(usize)) {
         match self {
             Node::Slot(slot) => visit(*slot),
             other => other.for_each_child(&mut |child| child.for_each_slot(visit)),
@@ -311,7 +320,7 @@ impl Node {
     }
 
     /// Calls `visit` with the nodes right below.
-    pub(crate) fn for_each_child<'n>(&'n self, visit: &mut dyn FnMut(&'n Node)) {
+    pub fn for_each_child<'n>(&'n self, visit: &mut dyn FnMut(&'n Node)) {
         match self {
             Node::Slot(_)
             | Node::Literal(_)

@@ -45,7 +45,7 @@ impl SubqueryRows {
 
 /// The rows of `x IN (SELECT …)` as a set.
 #[derive(Debug, Default)]
-pub(crate) struct Members {
+pub struct Members {
     /// Rows without NULL.
     pub(crate) set: AHashSet<KeyValues>,
     /// Whether some row had a NULL.

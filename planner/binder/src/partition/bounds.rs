@@ -7,7 +7,7 @@ use storage::Datum;
 use super::hash::row_hash;
 use crate::Type;
 use crate::bound::Comparison;
-use crate::relational::access::key_value;
+use crate::key_values::key_value;
 
 /// One value of a range's edge.
 #[derive(Clone, Debug)]

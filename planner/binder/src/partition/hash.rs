@@ -7,7 +7,7 @@ use storage::Datum;
 use storage::key::{KeyOrder, encode_column};
 
 use crate::Type;
-use crate::modify::index::as_key;
+use crate::key_values::as_key;
 
 /// HASH_PARTITION_SEED
 const SEED: u64 = 0x7A5B_2236_7996_DCFD;

@@ -11,9 +11,9 @@ use crate::bound::{Members, PartitionChild, PartitionNode};
 use crate::catalog::{BoundText, Catalog, EdgeText, IndexSource, PartitionKey, Relation};
 use crate::eval::session::FixedSession;
 use crate::eval::{EvalContext, Program, SessionView};
-use crate::modify::index::as_key;
-use crate::modify::program::{RowProgram, row_program};
-use crate::modify::violation::{describe_values, name_table};
+use crate::key_values::as_key;
+use crate::key_values::{describe_values, name_table};
+use crate::row_program::{RowProgram, row_program};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type, types};
 

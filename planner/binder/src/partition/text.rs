@@ -6,9 +6,9 @@ use super::bounds::{Bound, Edge};
 use super::routing::{bounds_of, decode};
 use crate::bind::Purpose;
 use crate::catalog::{Catalog, IndexSource, PartitionKey, Relation, Strategy};
+use crate::deparse::expression;
+use crate::deparse::objects::quote_ident;
 use crate::eval::SessionView;
-use crate::system::deparse::quote_ident;
-use crate::system::expression;
 use crate::types::oid;
 use crate::{Type, types};
 

@@ -28,9 +28,9 @@ use super::codec::StageCodec;
 use super::message::{Answer, Ask, Division, Output, TaskId};
 use super::peer::{Peer, unexpected};
 use crate::SqlResult;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::turns::Running;
-use crate::relational::columnar::vector::outward;
+use crate::lower::inward;
+use crate::turns::Running;
+use crate::vector::outward;
 
 /// The address of a node among those of a query: its number.
 pub(super) fn address(node: u64) -> Result<Url> {

@@ -17,13 +17,13 @@ use serde::de::DeserializeOwned;
 
 use super::message;
 use super::task::Task;
+use crate::aggregate::AggregateCall;
 use crate::eval::Program;
+use crate::expression::{ProgramExpr, Yield};
+use crate::form::Form;
 use crate::relational::accumulate::AggregateProgram;
-use crate::relational::columnar::aggregate::AggregateCall;
-use crate::relational::columnar::expression::{ProgramExpr, Yield};
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::scan::ScanExec;
-use crate::relational::columnar::vector::outward;
+use crate::scan::ScanExec;
+use crate::vector::outward;
 
 /// First byte of a scan's bytes; those of an exchange begin with the other.
 const SCAN: u8 = 0;
@@ -146,14 +146,14 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
+    use crate::adaptive::task_context;
     use crate::eval::program::Node;
     use crate::eval::session::FixedSession;
     use crate::functions;
-    use crate::relational::columnar::adaptive::task_context;
-    use crate::relational::columnar::expression::RunContext;
-    use crate::relational::columnar::scan::ColumnScan;
-    use crate::relational::columnar::step::{Grouping, Rows, Step};
     use crate::relational::operators::sort::KeyProgram;
+    use crate::relational::run_context::RunContext;
+    use crate::scan::ColumnScan;
+    use crate::step::{Grouping, Rows, Step};
     use crate::types::oid;
     use crate::{SqlResult, Type};
 

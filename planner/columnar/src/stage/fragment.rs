@@ -8,10 +8,10 @@ use txn::ShardRows;
 
 use crate::SqlResult;
 use crate::explain::node::Measure;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::form::Form;
-use crate::relational::columnar::scan::{ColumnScan, ScanExec};
-use crate::relational::columnar::step::{Grouping, Rows, Step};
+use crate::form::Form;
+use crate::relational::run_context::RunContext;
+use crate::scan::{ColumnScan, ScanExec};
+use crate::step::{Grouping, Rows, Step};
 
 /// What each node does.
 #[derive(Clone, Debug, Serialize, Deserialize)]

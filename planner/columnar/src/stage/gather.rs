@@ -23,8 +23,8 @@ use super::Fragment;
 use super::message::{Ask, Errand, Manner};
 use super::peer::Peer;
 use crate::explain::node::Measure;
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::turns::{Running, Sink, batches_of, run};
+use crate::relational::run_context::RunContext;
+use crate::turns::{Running, Sink, batches_of, run};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// A leaf of a DataFusion plan that several nodes compute, once.

@@ -1,7 +1,6 @@
 //! Messages of stages between nodes, and how batches travel in them.
 
 use std::io::Cursor;
-use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef};
 use arrow::datatypes::SchemaRef;
@@ -12,16 +11,11 @@ use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use storage::Datum;
-use tokio_util::sync::CancellationToken;
 use txn::{ServiceId, Share};
 
 use super::Fragment;
-use crate::eval::portable;
-use crate::eval::session::{FORMATS, SessionView};
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::lower::inward;
-use crate::types::Style;
+use crate::lower::inward;
+pub(crate) use crate::relational::run_context::Manner;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// The service that computes shares.
@@ -103,19 +97,6 @@ pub(super) struct Errand {
     pub(super) manner: Manner,
 }
 
-/// What programs of another node's statement may look at beside their rows.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Manner {
-    /// Settings that formats depend on.
-    formats: Vec<(String, String)>,
-    transaction_began: i64,
-    statement_began: i64,
-    #[serde(with = "portable::row")]
-    parameters: Arc<[Datum]>,
-    #[serde(with = "portable::row")]
-    outer: Arc<[Datum]>,
-}
-
 /// An answer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Answer {
@@ -193,74 +174,4 @@ pub(super) fn unpack(schema: Option<&SchemaRef>, bytes: &Bytes) -> SqlResult<Vec
         batches.collect::<Result<Vec<_>, ArrowError>>()
     };
     unpack().map_err(|error| inward(error.into()))
-}
-
-impl Manner {
-    /// What the programs of a run look at.
-    pub(crate) fn of(context: &RunContext) -> Self {
-        let session = &context.session;
-        let format = |name: &&str| Some(((*name).to_owned(), session.setting(name)?));
-        Self {
-            formats: FORMATS.iter().filter_map(format).collect(),
-            transaction_began: session.transaction_timestamp(),
-            statement_began: session.statement_timestamp(),
-            parameters: context.parameters.clone(),
-            outer: context.outer.clone(),
-        }
-    }
-
-    /// The same on another node.
-    pub(crate) fn into_context(self) -> RunContext {
-        let mut style = Style::default();
-        for (name, value) in &self.formats {
-            // Accepted by the session's node.
-            let _ = style.set(name, value);
-        }
-        let (parameters, outer) = (self.parameters.clone(), self.outer.clone());
-        RunContext {
-            session: Arc::new(Guest {
-                style: Arc::new(style),
-                manner: self,
-            }),
-            parameters,
-            outer,
-            // Whoever asks goes away instead, and the run with him.
-            cancel: CancellationToken::new(),
-        }
-    }
-}
-
-/// The session of a statement of another node, as far as portable programs look at it.
-struct Guest {
-    manner: Manner,
-    style: Arc<Style>,
-}
-
-impl SessionView for Guest {
-    fn setting(&self, name: &str) -> Option<String> {
-        let formats = &self.manner.formats;
-        let found = formats.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
-        found.map(|(_, value)| value.clone())
-    }
-
-    fn style(&self) -> Arc<Style> {
-        self.style.clone()
-    }
-
-    fn transaction_timestamp(&self) -> i64 {
-        self.manner.transaction_began
-    }
-
-    fn statement_timestamp(&self) -> i64 {
-        self.manner.statement_began
-    }
-
-    // Functions that ask for these do not travel.
-    fn current_database(&self) -> String {
-        String::new()
-    }
-
-    fn current_user(&self) -> String {
-        String::new()
-    }
 }

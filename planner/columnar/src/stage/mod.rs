@@ -46,6 +46,5 @@ mod task;
 
 pub(crate) use fragment::Fragment;
 pub(crate) use gather::GatherExec;
-pub(crate) use message::Manner;
-pub(crate) use service::serve;
+pub use service::serve;
 pub(crate) use site::{SharedScan, Site};

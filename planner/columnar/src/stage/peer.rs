@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use txn::{Transport, TransportError};
 
 use super::message::{Answer, Ask, Counts, SERVICE, decode, encode, unpack};
-use crate::relational::columnar::turns::Sink;
+use crate::turns::Sink;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Time between two looks whether a node is there that has not answered yet.

@@ -18,10 +18,10 @@ use txn::{Node, Service, TransportError};
 use super::message::{Answer, Ask, Counts, Errand, Opening, SERVICE, TaskId, cut, decode, encode, pack, size};
 use super::peer::forgotten;
 use super::task::Task;
+use crate::Executor;
 use crate::SqlResult;
 use crate::explain::node::Measure;
-use crate::relational::columnar::turns::{Running, run};
-use crate::statement::Planner;
+use crate::turns::{Running, run};
 
 /// Bytes of batches after which an answer is sent.
 const ANSWER_BYTES: usize = 1 << 20;
@@ -50,21 +50,21 @@ struct Kept {
 }
 
 struct Stages {
-    planner: Weak<Planner>,
+    executor: Weak<Executor>,
     kept: Arc<Kept>,
     newest: AtomicU64,
 }
 
 /// Begins to answer other nodes.
-pub(crate) fn serve(planner: &Arc<Planner>) {
+pub fn serve(executor: &Arc<Executor>) {
     let kept = Arc::<Kept>::default();
     tokio::spawn(forget(Arc::downgrade(&kept)));
     let stages = Stages {
-        planner: Arc::downgrade(planner),
+        executor: Arc::downgrade(executor),
         kept,
         newest: AtomicU64::new(0),
     };
-    planner.node.serve(SERVICE, Arc::new(stages));
+    executor.node.serve(SERVICE, Arc::new(stages));
 }
 
 /// Ends what nobody comes back for, as long as there is somebody to answer.
@@ -119,9 +119,9 @@ impl Kept {
 impl Service for Stages {
     async fn answer(&self, _: u64, body: Bytes) -> Result<Bytes, TransportError> {
         let stopping = || TransportError::Unreachable("the node is shutting down".into());
-        let planner = self.planner.upgrade().ok_or_else(stopping)?;
+        let executor = self.executor.upgrade().ok_or_else(stopping)?;
         let answer = match decode(&body) {
-            Ok(ask) => self.answer_to(&planner.node, ask).await,
+            Ok(ask) => self.answer_to(&executor.node, ask).await,
             Err(error) => Err(error),
         };
         let answer = answer.unwrap_or_else(Answer::Failed);
@@ -239,8 +239,8 @@ mod tests {
 
     use super::super::message::unpack;
     use super::*;
-    use crate::relational::columnar::form::Form;
-    use crate::relational::columnar::rows::schema_of;
+    use crate::form::Form;
+    use crate::rows::schema_of;
 
     #[tokio::test]
     async fn a_batch_of_large_documents_takes_several_answers() {

@@ -36,13 +36,13 @@ use super::channel::{Channels, address};
 use super::message::{Answer, Ask, Manner, Opening, TaskId};
 use super::peer::Peer;
 use crate::SqlResult;
+use crate::adaptive::{context_with, session_config};
 use crate::explain::node::Measure;
-use crate::relational::columnar::adaptive::{context_with, session_config};
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::sample::Sample;
+use crate::lower::inward;
 use crate::relational::plan::Plan;
+use crate::relational::run_context::RunContext;
 use crate::relational::runtime::cancelled;
+use crate::sample::Sample;
 
 /// Pause between two messages that say that the query goes on.
 const KEEP_PAUSE: Duration = Duration::from_secs(15);

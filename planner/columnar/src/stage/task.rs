@@ -27,12 +27,12 @@ use super::codec::StageCodec;
 use super::message::{Counts, Division, Opening, Output};
 use super::peer::forgotten;
 use crate::SqlResult;
+use crate::adaptive::{context_with, session_config};
 use crate::explain::node::Measure;
-use crate::relational::columnar::adaptive::{context_with, session_config};
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::lower::inward;
-use crate::relational::columnar::scan::{ColumnScan, ScanExec};
-use crate::relational::columnar::turns::{Running, hand_on};
+use crate::lower::inward;
+use crate::relational::run_context::RunContext;
+use crate::scan::{ColumnScan, ScanExec};
+use crate::turns::{Running, hand_on};
 
 /// One node's part of a query.
 pub(super) struct Task {

@@ -19,7 +19,7 @@ const NAME: u8 = 0;
 
 /// Something of the registry that a statement changes, or relies on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Claim {
+pub enum Claim {
     /// An object gets another definition.
     Changed(Kind, u32),
     /// An object goes, with what is in it.
@@ -32,7 +32,7 @@ pub(crate) enum Claim {
 
 /// A name that one object may have (functions of different arguments share theirs).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Name {
+pub struct Name {
     kind: Kind,
     /// The schema or database it is in; 0 if it is in none.
     within: u32,
@@ -41,7 +41,7 @@ pub(crate) struct Name {
 
 impl Claim {
     /// What whoever writes an object claims, if a catalog shows what is there so far.
-    pub(crate) fn of_put(catalog: &Catalog, object: &Object) -> Vec<Claim> {
+    pub fn of_put(catalog: &Catalog, object: &Object) -> Vec<Claim> {
         let roles = roles(object).into_iter();
         let mut claims: Vec<Claim> = roles.map(|role| Claim::Kept(Kind::Role, role)).collect();
         if catalog.texts.contains_key(&object.key()) {
@@ -60,7 +60,7 @@ impl Claim {
     }
 
     /// The relation that gets another definition, if one does.
-    pub(crate) fn relation(&self) -> Option<u32> {
+    pub fn relation(&self) -> Option<u32> {
         match self {
             Claim::Changed(Kind::Relation, id) => Some(*id),
             Claim::Changed(..) | Claim::Removed(..) | Claim::Kept(..) | Claim::Named(_) => None,
@@ -68,7 +68,7 @@ impl Claim {
     }
 
     /// The lock it is.
-    pub(crate) fn lock(&self) -> LockRequest {
+    pub fn lock(&self) -> LockRequest {
         let (key, part, mode) = match self {
             Claim::Changed(kind, id) => (key(*kind, *id), RowPart::Data, Mode::Exclusive),
             Claim::Removed(kind, id) => (key(*kind, *id), RowPart::Row, Mode::Exclusive),
@@ -80,7 +80,7 @@ impl Claim {
     }
 
     /// Whether a newer catalog says the same of all these.
-    pub(crate) fn are_same(claims: &[Claim], one: &Catalog, newer: &Catalog) -> bool {
+    pub fn are_same(claims: &[Claim], one: &Catalog, newer: &Catalog) -> bool {
         let queries = new_queries(one, newer);
         claims.iter().all(|claim| claim.is_same(one, newer, &queries))
     }
@@ -216,7 +216,7 @@ fn content(catalog: &Catalog, schema: u32) -> impl Iterator<Item = u32> {
 }
 
 /// A claim as `pg_locks` and deadlocks name it, by the key of its lock.
-pub(crate) fn claimed(catalog: &Catalog, key: &[u8]) -> String {
+pub fn claimed(catalog: &Catalog, key: &[u8]) -> String {
     // Before the name stand its kind and where it is.
     if let [NAME, _, _, _, _, _, name @ ..] = key {
         return format!("{}/#name", String::from_utf8_lossy(name));

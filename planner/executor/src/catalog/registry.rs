@@ -12,11 +12,12 @@ use storage::{Datum, Row};
 use txn::transaction::RowStream;
 use txn::{Key, KeyRange, Node, RowWrite, Transaction};
 
+use crate::catalog::system;
 use crate::catalog::{
     Acl, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, Catalog, Database, FIRST_DATABASE, INFORMATION_SCHEMA, PG_CATALOG, PG_TOAST,
     POSTGRES_DATABASE, POSTGRES_PUBLIC, PUBLIC, Relation, Role, Routine, Schema, UserType,
 };
-use crate::{SqlError, SqlResult, SqlState, system};
+use crate::{SqlError, SqlResult, SqlState};
 
 /// Table id of the registry; below 16384, so it lives in the meta group.
 pub const REGISTRY: u32 = 1;
@@ -25,7 +26,8 @@ pub const OID_SEQUENCE: u32 = 1;
 
 /// What a registry row holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+#[allow(missing_docs, reason = "the variants of `Object`")]
+pub enum Kind {
     Database = 1,
     Schema = 2,
     Relation = 3,
@@ -52,7 +54,8 @@ pub enum Object {
 }
 
 impl Object {
-    pub(crate) fn kind(&self) -> Kind {
+    /// Its kind.
+    pub fn kind(&self) -> Kind {
         match self {
             Object::Database(_) => Kind::Database,
             Object::Schema(_) => Kind::Schema,
@@ -63,7 +66,8 @@ impl Object {
         }
     }
 
-    pub(crate) fn id(&self) -> u32 {
+    /// Its OID.
+    pub fn id(&self) -> u32 {
         match self {
             Object::Database(object) => object.id,
             Object::Schema(object) => object.id,
@@ -75,12 +79,12 @@ impl Object {
     }
 
     /// Key of its row.
-    pub(crate) fn key(&self) -> Key {
+    pub fn key(&self) -> Key {
         key(self.kind(), self.id())
     }
 
     /// The row that holds it.
-    pub(crate) fn row(&self) -> SqlResult<Row> {
+    pub fn row(&self) -> SqlResult<Row> {
         Ok(vec![Datum::Text(Arc::from(self.json()?))])
     }
 
@@ -184,7 +188,7 @@ pub async fn load(transaction: &Transaction, version: u64, known: Option<&Catalo
 }
 
 /// As [`load`], of rows that somebody else reads.
-pub(crate) async fn build(mut rows: RowStream, version: u64, known: Option<&Catalog>) -> SqlResult<Catalog> {
+pub async fn build(mut rows: RowStream, version: u64, known: Option<&Catalog>) -> SqlResult<Catalog> {
     let mut catalog = Catalog::clone(&SYSTEM);
     catalog.version = version;
     while let Some(batch) = rows.next().await {

@@ -10,13 +10,14 @@ use parking_lot::Mutex;
 use crate::SqlResult;
 use crate::bound::{JoinKind, Rel, RelationRef, SetKind};
 use crate::eval::Layout;
+use crate::relational::adaptive::take_begun;
 use crate::relational::batch::Batch;
-use crate::relational::columnar::adaptive::take_begun;
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
 
 /// A table that is read or written.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub struct Target {
     pub table: RelationRef,
     pub alias: String,
@@ -24,6 +25,7 @@ pub struct Target {
 
 /// How groups are found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub enum Strategy {
     Plain,
     Hashed,
@@ -32,6 +34,7 @@ pub enum Strategy {
 
 /// What a step is.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub enum Kind {
     /// A step that needs no further words: Sort, Limit, Result.
     Plain(&'static str),
@@ -68,6 +71,7 @@ pub enum Kind {
 
 /// A property of a step.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub enum Detail {
     Text(&'static str, String),
     List(&'static str, Vec<String>),
@@ -75,12 +79,14 @@ pub enum Detail {
 
 /// Which rows a measured property counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub enum Removed {
     Filter,
     JoinFilter,
 }
 
 impl Removed {
+    /// The label of the count in EXPLAIN.
     pub fn label(self) -> &'static str {
         match self {
             Removed::Filter => "Rows Removed by Filter",
@@ -91,6 +97,7 @@ impl Removed {
 
 /// A subquery or a CTE of a step.
 #[derive(Debug)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub struct Subplan {
     /// `InitPlan` or `SubPlan`.
     pub relationship: &'static str,
@@ -140,6 +147,7 @@ impl Measure {
         *self.nodes.lock() = nodes;
     }
 
+    /// The nodes that computed the step, if several did.
     pub fn nodes(&self) -> Vec<u64> {
         self.nodes.lock().clone()
     }
@@ -149,30 +157,37 @@ impl Measure {
         *self.exchange.lock() = Some(exchange);
     }
 
+    /// How those nodes exchanged rows, if they did.
     pub fn exchange(&self) -> Option<&'static str> {
         *self.exchange.lock()
     }
 
+    /// Whether the columnar engine ran the step.
     pub fn is_columnar(&self) -> bool {
         self.columnar.load(Ordering::Relaxed) > 0
     }
 
+    /// How often the step was started.
     pub fn loops(&self) -> u64 {
         self.loops.load(Ordering::Relaxed)
     }
 
+    /// Rows returned by all runs.
     pub fn rows(&self) -> u64 {
         self.rows.load(Ordering::Relaxed)
     }
 
+    /// Rows that conditions rejected.
     pub fn removed(&self) -> u64 {
         self.removed.load(Ordering::Relaxed)
     }
 
+    /// Bytes of memory used.
     pub fn memory(&self) -> u64 {
         self.memory.load(Ordering::Relaxed)
     }
 
+    /// Bytes spilled to disk.
     pub fn disk(&self) -> u64 {
         self.disk.load(Ordering::Relaxed)
     }
@@ -202,6 +217,7 @@ impl Measure {
 
 /// One step of a plan.
 #[derive(Debug)]
+#[allow(missing_docs, reason = "named as in EXPLAIN's output")]
 pub struct Node {
     pub kind: Kind,
     pub details: Vec<Detail>,
@@ -226,6 +242,7 @@ pub struct DescribedPlan {
 }
 
 impl DescribedPlan {
+    /// Attaches a description to a plan.
     pub fn wrap(inner: Arc<dyn Plan>, node: Node) -> Arc<dyn Plan> {
         Arc::new(Self {
             inner,

@@ -24,9 +24,11 @@ use txn::Mode;
 use super::foreign_key::Pending;
 use super::index::as_key;
 use super::writer::Writer;
+use crate::Executor;
 use crate::catalog::{Catalog, Constraint, ConstraintKind, Deferral, Relation};
 use crate::eval::SessionView;
-use crate::statement::{Planner, StatementContext};
+use crate::session::ExecutionSession;
+use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// What waits for the end of a transaction, and what SET CONSTRAINTS said in it.
@@ -184,7 +186,7 @@ impl Deferred {
 ///
 /// # Errors
 /// As said.
-pub fn check_unused(session: &dyn SessionView, table: &Relation, verb: &str) -> SqlResult<()> {
+pub fn check_unused(session: &dyn ExecutionSession, table: &Relation, verb: &str) -> SqlResult<()> {
     match session.deferred() {
         Some(deferred) if deferred.lock().waits_for(table.id) => Err(SqlError::new(
             SqlState::OBJECT_IN_USE,
@@ -194,7 +196,7 @@ pub fn check_unused(session: &dyn SessionView, table: &Relation, verb: &str) -> 
     }
 }
 
-impl Planner {
+impl Executor {
     /// Looks at everything that waits: COMMIT begins with it.
     ///
     /// # Errors
@@ -441,7 +443,7 @@ impl Writer<'_> {
                 if relation(table).is_none() {
                     return Ok(());
                 }
-                let program = self.planner.program(&self.context, *table)?;
+                let program = self.executor.program(&self.context, *table)?;
                 let mut all = program.table.constraints.iter();
                 let Some(at) = all.position(|known| known.id == constraint) else {
                     return Ok(());
@@ -476,7 +478,7 @@ impl Writer<'_> {
                 if relation(table).is_none() {
                     return Ok(());
                 }
-                let program = self.planner.program(&self.context, *table)?;
+                let program = self.executor.program(&self.context, *table)?;
                 let mut all = program.table.constraints.iter();
                 let kind = all.find(|known| known.id == constraint).map(|known| known.kind.clone());
                 match kind {

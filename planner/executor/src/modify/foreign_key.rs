@@ -226,7 +226,7 @@ impl Writer<'_> {
         }
         // While the statement waited for locks, somebody may have made other tables refer to the rows, or be partitions.
         if !self.context.catalog.is_private {
-            self.context.catalog = self.planner.catalog().await?;
+            self.context.catalog = self.executor.catalog().await?;
         }
         let mut orphans = self.writes.lock().orphans.take();
         let mut left = self.queue.pending.len() + CASCADES_MAX;
@@ -298,7 +298,7 @@ impl Writer<'_> {
         else {
             return Ok(());
         };
-        let parent = self.planner.program(&self.context, *table)?;
+        let parent = self.executor.program(&self.context, *table)?;
         let has_null = values.iter().any(Datum::is_null);
         if !has_null
             && self
@@ -438,7 +438,7 @@ impl Writer<'_> {
         new: Option<Vec<Datum>>,
         (parent, lost_in): (&Arc<Relation>, &Relation),
     ) -> SqlResult<()> {
-        let program = self.planner.program(&self.context, child)?;
+        let program = self.executor.program(&self.context, child)?;
         let Some(constraint) = program
             .table
             .constraints
@@ -480,7 +480,7 @@ impl Writer<'_> {
             return Ok(());
         }
         // But for RESTRICT, another row may take the parent's place before the statement ends.
-        let parent_program = self.planner.program(&self.context, parent.id)?;
+        let parent_program = self.executor.program(&self.context, parent.id)?;
         if *action != ReferentialAction::Restrict
             && self
                 .find_parent(&parent_program, referenced, columns, &program.table, &values)
@@ -503,7 +503,7 @@ impl Writer<'_> {
         if program.routing.is_some() {
             places.clear();
             for leaf in members(&self.context.catalog, &program.table)?.tables {
-                let leaf = self.planner.program(&self.context, leaf.id)?;
+                let leaf = self.executor.program(&self.context, leaf.id)?;
                 let mapping = Mapping::between(&program.table, &leaf.table);
                 let placed = columns.iter().filter_map(|at| mapping.place(*at)).collect();
                 places.push((leaf, placed));
@@ -684,7 +684,7 @@ impl Writer<'_> {
             }
             (ReferentialAction::SetDefault, _) => {
                 for at in columns {
-                    changed[*at as usize] = self.planner.default_value(&self.context, &program.table, *at)?;
+                    changed[*at as usize] = self.executor.default_value(&self.context, &program.table, *at)?;
                 }
             }
             (ReferentialAction::SetNull | ReferentialAction::NoAction | ReferentialAction::Restrict, _) => {
@@ -696,7 +696,7 @@ impl Writer<'_> {
         if program.table.is_partition() && !self.belongs(program, &changed)? {
             let ancestors = self.context.catalog.ancestors_of(program.table.id);
             let root = ancestors.last().copied().unwrap_or(program.table.id);
-            let root = self.planner.program(&self.context, root)?;
+            let root = self.executor.program(&self.context, root)?;
             self.move_row(&root, program, key, row, &changed).await?;
             return Ok(());
         }

@@ -9,8 +9,9 @@ use storage::key::{KeyOrder, encode_columns};
 use crate::catalog::Index;
 use crate::eval::EvalContext;
 use crate::modify::program::IndexProgram;
-use crate::types::oid;
-use crate::{SqlError, SqlResult, Type};
+use crate::{SqlError, SqlResult};
+
+pub use planner_binder::key_values::as_key;
 
 /// The value of a row in an index.
 #[derive(Clone, Debug, PartialEq)]
@@ -68,14 +69,4 @@ pub fn encode(index: &Index, values: &[Datum]) -> SqlResult<Bytes> {
         .collect();
     let values = values.iter().map(|value| &**value);
     encode_columns(values, &orders).map(Bytes::from).map_err(SqlError::from)
-}
-
-/// A value of a column as keys hold it: bpchar without the trailing blanks that its order and equality ignore.
-pub fn as_key(value: &Datum, ty: Type) -> Cow<'_, Datum> {
-    match value {
-        Datum::Text(text) if ty.oid == oid::BPCHAR && text.ends_with(' ') => {
-            Cow::Owned(Datum::text(text.trim_end_matches(' ')))
-        }
-        _ => Cow::Borrowed(value),
-    }
 }

@@ -165,7 +165,7 @@ impl<'a> Runner<'a> {
             Some((_, place)) => match place.get() {
                 Some(place) => place,
                 None => {
-                    let program = self.writer.planner.program(self.context, table)?;
+                    let program = self.writer.executor.program(self.context, table)?;
                     let compiled = MergePlace::new(self.modify, program, &plan.extra, self.scope)?;
                     place.get_or_init(|| compiled)
                 }

@@ -11,14 +11,11 @@
 
 pub mod add;
 pub mod deferred;
-pub mod derive;
 mod documents;
 pub mod foreign_key;
 pub mod index;
 mod merge;
-#[cfg(test)]
-mod oracle;
-mod parts;
+pub mod parts;
 pub mod plan;
 pub mod program;
 mod route;
@@ -29,6 +26,7 @@ pub mod writer;
 
 pub use deferred::{Deferred, DeferredMark};
 pub use plan::ModifyPlan;
+pub use planner_binder::derive;
 pub use program::TableProgram;
 pub(crate) use run::finish;
 pub use run::{run, run_plan};

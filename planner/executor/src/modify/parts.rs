@@ -53,7 +53,7 @@ pub(super) fn of_update(program: &TableProgram, derived: &[Derived<'_>], read: &
 }
 
 /// Adds what a write resolves against, and the values it leaves as they are where it writes.
-pub(super) fn add_write(parts: &mut Parts, column: u16, write: &PathWrite) {
+pub fn add_write(parts: &mut Parts, column: u16, write: &PathWrite) {
     let path = Path::new(
         column,
         write

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use super::program::{TableProgram, row_layout};
 use super::target::Derived;
+use crate::Executor;
 use crate::bound::columns::for_each_column;
 use crate::bound::{
     Assignment, ColumnId, ConflictUpdate, Expr, MergeAction, MergeActionKind, Modify, ModifyKind, OnConflict, Query,
@@ -17,7 +18,7 @@ use crate::catalog::{Index, Relation};
 use crate::eval::Layout;
 use crate::partition::Mapping;
 use crate::relational::{CompiledExprs, QueryPlan, QueryScope};
-use crate::statement::{Planner, StatementContext};
+use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Rows of a VALUES list that are computed without a plan around them.
@@ -357,8 +358,13 @@ impl ModifyPlan {
     ///
     /// # Errors
     /// What its constants raise.
-    pub fn new(planner: &Planner, context: &StatementContext, modify: &Modify, scope: &QueryScope) -> SqlResult<Self> {
-        let program = planner.program(context, modify.table.id)?;
+    pub fn new(
+        executor: &Executor,
+        context: &StatementContext,
+        modify: &Modify,
+        scope: &QueryScope,
+    ) -> SqlResult<Self> {
+        let program = executor.program(context, modify.table.id)?;
         let session = &*scope.runtime().session;
         let compile = |layout: &Layout, exprs: &mut dyn Iterator<Item = &Expr>| {
             let exprs: Vec<&Expr> = exprs.collect();

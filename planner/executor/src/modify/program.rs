@@ -5,14 +5,13 @@ use std::sync::Arc;
 use storage::{Action, Datum, Path, PathOp};
 
 use crate::bind::Purpose;
-use crate::bound::{ColumnId, Expr};
 use crate::catalog::{Catalog, ConstraintKind, Index, IndexSource, Relation};
-use crate::eval::{Compiler, EvalContext, Layout, OuterScope, Program, SessionView};
-use crate::modify::derive;
+use crate::eval::{EvalContext, Program, SessionView};
 use crate::modify::documents::{self, DocumentColumn};
 use crate::partition::Routing;
-use crate::routine::inline_fully;
-use crate::{SqlError, SqlResult, SqlState, Type, stored, types};
+use crate::{SqlResult, types};
+
+pub use planner_binder::row_program::{RowProgram, compile, row_layout, row_program};
 
 /// Compiled defaults, generated columns, checks and index keys of a table. Programs run over a full row: slot = attnum - 1.
 pub struct TableProgram {
@@ -32,14 +31,6 @@ pub struct TableProgram {
     pub routing: Option<Routing>,
     /// Values of rows written before a column was added.
     missing: Vec<(u16, Datum)>,
-}
-
-/// A program over the row, and what it reads of it.
-pub struct RowProgram {
-    /// The program.
-    pub program: Program,
-    /// Paths of the row it reads.
-    pub reads: Vec<Path>,
 }
 
 /// Keys of an index as programs.
@@ -154,7 +145,10 @@ impl TableProgram {
         let Some(last) = operations.iter().map(|operation| operation.path.column).max() else {
             return;
         };
-        let extended = self.missing.iter().filter(|(at, _)| usize::from(*at) >= stored_width && *at <= last);
+        let extended = self
+            .missing
+            .iter()
+            .filter(|(at, _)| usize::from(*at) >= stored_width && *at <= last);
         let backfills = extended.map(|(at, value)| PathOp {
             path: Path::column(*at),
             action: Action::Backfill(value.clone()),
@@ -195,52 +189,4 @@ impl TableProgram {
         }
         Ok(())
     }
-}
-
-/// Compiles an expression over a table's row.
-///
-/// # Errors
-/// What binding reports.
-pub fn row_program(
-    catalog: &Catalog,
-    session: &dyn SessionView,
-    table: &Relation,
-    text: &str,
-    purpose: Purpose,
-    target: Option<Type>,
-) -> SqlResult<RowProgram> {
-    let mut bound = stored::expression_over(catalog, session, table, text, purpose, target)?;
-    inline_fully(&mut bound.expr, catalog, session)?;
-    let reads = derive::reads(&bound.expr, &bound.columns);
-    Ok(RowProgram {
-        program: compile(&bound.expr, &row_layout(table, &bound.columns))?,
-        reads,
-    })
-}
-
-/// A layout whose slots are attribute positions.
-pub fn row_layout(table: &Relation, columns: &[(u16, ColumnId)]) -> Layout {
-    let unnamed = |at: usize| ColumnId(u32::MAX - at as u32);
-    Layout::new((0..table.columns.len()).map(|at| {
-        columns
-            .iter()
-            .find(|(position, _)| *position as usize == at)
-            .map_or_else(|| unnamed(at), |(_, id)| *id)
-    }))
-}
-
-/// Compiles an expression that has no subqueries.
-///
-/// # Errors
-/// XX000 if it refers to a column that is not in the layout.
-pub fn compile(expr: &Expr, layout: &Layout) -> SqlResult<Program> {
-    let mut outer = OuterScope::default();
-    let program = Compiler::new(layout, &mut outer, None).compile(expr)?;
-    if !outer.columns().is_empty() {
-        return Err(SqlError::new(
-            SqlState::INTERNAL_ERROR,
-            "an expression names a column that is not in its row",
-        ));
-    }
-    Ok(program)
 }

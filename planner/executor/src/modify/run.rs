@@ -16,13 +16,14 @@ use super::program::TableProgram;
 use super::target::{self, Derived, LockedTarget, Place};
 use super::violation;
 use super::writer::{Arbiters, Change, Inserted, StatementWrites, Writer, row_lock};
+use crate::Executor;
 use crate::bound::{Assignment, ColumnId, Modify, ModifyKind};
 use crate::catalog::Relation;
 use crate::partition::Mapping;
 use crate::relational::batch::BATCH_ROWS;
 use crate::relational::read_locks::{ScanTarget, Wants};
 use crate::relational::{CompiledExprs, KeyedPlan, QueryPlan, QueryScope, RowEvaluator};
-use crate::statement::{Planner, StatementContext};
+use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// New rows from which on they are written together. With fewer, a sequence stands where the row that failed has left it.
@@ -41,13 +42,13 @@ pub struct Outcome {
 /// # Errors
 /// As [`run_plan`].
 pub async fn run(
-    planner: &Planner,
+    executor: &Executor,
     context: &StatementContext,
     modify: &Modify,
     scope: &QueryScope,
 ) -> SqlResult<Outcome> {
-    let plan = ModifyPlan::new(planner, context, modify, scope)?;
-    run_plan(planner, context, modify, &plan, scope).await
+    let plan = ModifyPlan::new(executor, context, modify, scope)?;
+    run_plan(executor, context, modify, &plan, scope).await
 }
 
 /// Runs a modifying statement to its end.
@@ -55,7 +56,7 @@ pub async fn run(
 /// # Errors
 /// What its expressions, constraints and locks raise; nothing is half-done then, because the session rolls back to its mark.
 pub async fn run_plan(
-    planner: &Planner,
+    executor: &Executor,
     context: &StatementContext,
     modify: &Modify,
     plan: &ModifyPlan,
@@ -70,7 +71,7 @@ pub async fn run_plan(
         program: plan.program.clone(),
         row_columns: modify.row_columns.as_slice().into(),
         partition_columns: Vec::new(),
-        writer: Writer::of_part(planner, context, scope.runtime().writes.clone()),
+        writer: Writer::of_part(executor, context, scope.runtime().writes.clone()),
         outcome: Outcome {
             count: 0,
             returning: Vec::new(),
@@ -109,11 +110,11 @@ pub async fn run_plan(
 /// # Errors
 /// As [`Writer::finish`].
 pub(crate) async fn finish(
-    planner: &Planner,
+    executor: &Executor,
     context: &StatementContext,
     writes: &Arc<Mutex<StatementWrites>>,
 ) -> SqlResult<()> {
-    Writer::of_part(planner, context, writes.clone()).finish().await
+    Writer::of_part(executor, context, writes.clone()).finish().await
 }
 
 pub(super) struct Runner<'a> {
@@ -576,7 +577,7 @@ impl<'a> Runner<'a> {
         let place: &'a ChangePlace = match place.get() {
             Some(place) => place,
             None => {
-                let program = self.writer.planner.program(self.context, table)?;
+                let program = self.writer.executor.program(self.context, table)?;
                 let compiled = ChangePlace::new(self.modify, program, changes.extra, self.scope)?;
                 place.get_or_init(|| compiled)
             }

@@ -3,9 +3,10 @@
 use storage::Datum;
 
 use crate::catalog::Relation;
-use crate::error::ObjectNames;
-use crate::eval::{EvalContext, SessionView};
+use crate::eval::EvalContext;
 use crate::{SqlError, SqlState, Type, types};
+
+pub use planner_binder::key_values::{describe_values, name_table};
 
 /// Longest rendering of one value in a message, as in PostgreSQL's ExecBuildSlotValueDescription.
 const VALUE_CHARACTERS_MAX: usize = 64;
@@ -34,14 +35,6 @@ pub fn describe_row(table: &Relation, row: &[Datum], context: &EvalContext<'_>) 
 /// A value that cannot be printed is left out: the violation is what matters.
 fn print(ty: Type, datum: &Datum, context: &EvalContext<'_>, text: &mut String) {
     let _ = types::output(ty, datum, context.session, text);
-}
-
-/// Names the table and its schema.
-pub fn name_table(object: &mut ObjectNames, table: &Relation, session: &dyn SessionView) {
-    let catalog = session.catalog();
-    let schema = catalog.as_ref().and_then(|catalog| catalog.schemas.get(&table.schema));
-    object.schema = schema.map(|schema| schema.name.clone());
-    object.table = Some(table.name.clone());
 }
 
 /// 23502
@@ -107,22 +100,4 @@ pub fn unique(table: &Relation, name: &str, columns: &str, values: &str, context
         name_table(object, table, context.session);
         object.constraint = Some(name.to_string());
     })
-}
-
-/// Values of a key as text: `1, x`.
-pub fn describe_values<'a>(
-    values: impl IntoIterator<Item = (&'a Datum, crate::Type)>,
-    context: &EvalContext<'_>,
-) -> String {
-    let mut text = String::new();
-    for (i, (datum, ty)) in values.into_iter().enumerate() {
-        if i > 0 {
-            text.push_str(", ");
-        }
-        match datum {
-            Datum::Null => text.push_str("null"),
-            datum => print(ty, datum, context, &mut text),
-        }
-    }
-    text
 }

@@ -23,10 +23,11 @@ use super::foreign_key::ForeignKeyQueue;
 use super::index::{self, Entry, as_key};
 use super::program::TableProgram;
 use super::violation;
+use crate::Executor;
 use crate::catalog::{Index, Relation};
+use crate::deparse::objects::index_keys;
 use crate::eval::EvalContext;
-use crate::statement::{Planner, StatementContext};
-use crate::system::deparse::index_keys;
+use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// What a new row met.
@@ -138,7 +139,7 @@ impl StatementWrites {
 
 /// Writes rows of one statement, or of one of its parts.
 pub struct Writer<'a> {
-    pub(super) planner: &'a Planner,
+    pub(super) executor: &'a Executor,
     pub(super) context: StatementContext,
     pub(super) writes: Arc<Mutex<StatementWrites>>,
     /// What was read ahead, under locks, of rows that are still to be written.
@@ -151,18 +152,18 @@ pub struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// A writer for one statement.
-    pub fn new(planner: &'a Planner, context: &StatementContext) -> Self {
-        Self::of_part(planner, context, Arc::default())
+    pub fn new(executor: &'a Executor, context: &StatementContext) -> Self {
+        Self::of_part(executor, context, Arc::default())
     }
 
     /// A writer for a part of a statement that has written this so far.
     pub(super) fn of_part(
-        planner: &'a Planner,
+        executor: &'a Executor,
         context: &StatementContext,
         writes: Arc<Mutex<StatementWrites>>,
     ) -> Self {
         Self {
-            planner,
+            executor,
             context: context.clone(),
             writes,
             ahead: Ahead::default(),
@@ -225,7 +226,7 @@ impl<'a> Writer<'a> {
     /// 54000 for a key that is too long.
     pub async fn row_key(&self, program: &TableProgram, row: &[Datum]) -> SqlResult<Key> {
         if program.primary_key.is_empty() {
-            let id = self.planner.allocate_row_id().await?;
+            let id = self.executor.allocate_row_id().await?;
             return Ok(Bytes::from(encode_columns([&Datum::Int8(id)], &[KeyOrder::default()])?));
         }
         primary_key(program, row)
@@ -783,7 +784,7 @@ fn new_key_lock(program: &TableProgram, key: &Key) -> Option<LockRequest> {
 }
 
 /// The path operations that turn one row into another at the given paths.
-pub(super) fn operations(paths: &[Path], old: &Row, new: &Row) -> Vec<PathOp> {
+pub fn operations(paths: &[Path], old: &Row, new: &Row) -> Vec<PathOp> {
     let mut operations = Vec::with_capacity(paths.len());
     for path in paths {
         let column = path.column as usize;

@@ -1,4 +1,4 @@
-//! Constant folding, as far as PostgreSQL's planner goes and no further: what it decides at planning time (an error in a
+//! Constant folding, as far as PostgreSQL's executor goes and no further: what it decides at planning time (an error in a
 //! constant, a comparison with NULL that makes everything beside it irrelevant) a client can see.
 
 use storage::Datum;
@@ -30,7 +30,7 @@ pub(crate) fn fold_rel(rel: &mut Rel, session: &dyn SessionView) -> SqlResult<()
 }
 
 /// Folds the constants of an expression.
-pub(crate) fn fold(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
+pub fn fold(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
     match &mut expr.kind {
         // These decide which of their operands are looked at at all.
         ExprKind::Case { .. } => return fold_case(expr, session),

@@ -8,7 +8,7 @@ use crate::eval::compile::plain_comparison;
 const UNKNOWN_ROWS: f64 = 1000.0;
 
 /// Rows that a table is thought to hold.
-pub(crate) fn rows_of_table(_table: &Relation) -> f64 {
+pub fn rows_of_table(_table: &Relation) -> f64 {
     UNKNOWN_ROWS
 }
 

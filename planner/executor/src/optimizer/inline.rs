@@ -3,9 +3,8 @@
 use ahash::{AHashMap, AHashSet};
 
 use crate::bound::columns::for_each_column_of_rel;
-use crate::bound::visit::{
-    for_each_child_mut, for_each_expr, for_each_input, for_each_input_mut, for_each_own_expr, for_each_own_expr_mut,
-};
+pub use crate::bound::visit::for_each_rel;
+use crate::bound::visit::{for_each_child_mut, for_each_input, for_each_input_mut, for_each_own_expr_mut};
 use crate::bound::{ColumnId, Cte, CteId, Expr, ExprKind, OutputColumn, Rel};
 
 /// Inlines what may be inlined.
@@ -101,19 +100,6 @@ impl Inliner {
         }
         for_each_child_mut(expr, &mut |child| self.expr(child));
     }
-}
-
-/// Calls `visit` with a relation, its inputs, and those of the subqueries in its expressions.
-pub(crate) fn for_each_rel(rel: &Rel, visit: &mut dyn FnMut(&Rel)) {
-    visit(rel);
-    for_each_own_expr(rel, &mut |expr| {
-        for_each_expr(expr, &mut |expr| {
-            if let ExprKind::Subquery(subquery) = &expr.kind {
-                for_each_rel(&subquery.rel, visit);
-            }
-        });
-    });
-    for_each_input(rel, &mut |input| for_each_rel(input, visit));
 }
 
 /// Whether a relation reads CTEs that are defined outside of it.

@@ -1,4 +1,4 @@
-//! Rewriting of bound relations before they are compiled: what PostgreSQL's planner does to the shape of a query.
+//! Rewriting of bound relations before they are compiled: what PostgreSQL's executor does to the shape of a query.
 //!
 //! ```text
 //!   constants are folded as PostgreSQL folds them
@@ -15,7 +15,7 @@
 //! PostgreSQL itself moves conditions that may raise errors down to scans and through joins; so do we, and just as far.
 
 pub(crate) mod constants;
-pub(crate) mod estimate;
+pub mod estimate;
 pub(crate) mod fold;
 pub(crate) mod inline;
 mod order;

@@ -4,11 +4,11 @@ use ahash::AHashSet;
 
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
 use crate::eval::compile::plain_comparison;
-use crate::relational::rewrite::estimate::estimate;
-use crate::relational::rewrite::fold::{conjunction, filtered, split_conjuncts};
-use crate::relational::rewrite::inline::outer_columns;
-use crate::relational::rewrite::push::{existence_joins, produced_by, push};
-use crate::relational::rewrite::unnest::unnest;
+use crate::optimizer::estimate::estimate;
+use crate::optimizer::fold::{conjunction, filtered, split_conjuncts};
+use crate::optimizer::inline::outer_columns;
+use crate::optimizer::push::{existence_joins, produced_by, push};
+use crate::optimizer::unnest::unnest;
 
 struct Leaf {
     rel: Rel,

@@ -3,10 +3,10 @@
 use ahash::{AHashMap, AHashSet};
 
 use crate::bound::{ColumnId, Expr, ExprKind, JoinKind, Rel};
-use crate::relational::rewrite::fold::{conjunction, filtered, split_conjuncts, substitute};
-use crate::relational::rewrite::optimise_subqueries;
-use crate::relational::rewrite::order::join_graph;
-use crate::relational::rewrite::unnest::{Unnested, unnest};
+use crate::optimizer::fold::{conjunction, filtered, split_conjuncts, substitute};
+use crate::optimizer::optimise_subqueries;
+use crate::optimizer::order::join_graph;
+use crate::optimizer::unnest::{Unnested, unnest};
 
 /// Rewrites a relation so that it gives only the rows for which `conjuncts` hold.
 pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {

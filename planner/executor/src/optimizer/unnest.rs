@@ -4,8 +4,8 @@
 
 use crate::bound::visit::for_each_expr;
 use crate::bound::{Expr, ExprKind, JoinKind, OutputColumn, Rel, SubqueryKind};
-use crate::relational::rewrite::fold::{conjunction, split_conjuncts};
-use crate::relational::rewrite::inline::outer_columns;
+use crate::optimizer::fold::{conjunction, split_conjuncts};
+use crate::optimizer::inline::outer_columns;
 
 /// A semi or anti join that stands for a condition.
 pub(crate) struct Unnested {

@@ -7,8 +7,9 @@ use txn::{IndexId, Key, KeyRange};
 use crate::bound::Comparison;
 use crate::catalog::{Index, Relation};
 use crate::eval::{EvalContext, Program};
-use crate::types::oid;
-use crate::{SqlError, SqlResult, Type};
+use crate::{SqlError, SqlResult};
+
+pub use planner_binder::key_values::key_value;
 
 /// Which rows a scan reads. Programs see no row: constants, parameters and outer columns only.
 #[derive(Clone, Debug)]
@@ -72,24 +73,6 @@ pub fn key_orders(index: &Index) -> Vec<KeyOrder> {
             nulls_first: key.nulls_first,
         })
         .collect()
-}
-
-/// A value as keys of its type hold it: bpchar without the trailing blanks that its equality ignores, integers in the
-/// width of the column. `None` if no value of the type equals it.
-pub fn key_value(value: Datum, ty: Type) -> Option<Datum> {
-    match (ty.oid, value) {
-        (_, Datum::Null) => None,
-        (oid::BPCHAR, Datum::Text(text)) => Some(Datum::text(text.trim_end_matches(' '))),
-        (oid::INT2, value) => i16::try_from(value.as_i64()?).ok().map(Datum::Int2),
-        (oid::INT4, value) => i32::try_from(value.as_i64()?).ok().map(Datum::Int4),
-        (oid::INT8, value) => value.as_i64().map(Datum::Int8),
-        (oid::FLOAT4, Datum::Float8(value)) => {
-            let narrow = value as f32;
-            (f64::from(narrow) == value || value.is_nan()).then_some(Datum::Float4(narrow))
-        }
-        (oid::FLOAT8, Datum::Float4(value)) => Some(Datum::Float8(f64::from(value))),
-        (_, value) => Some(value),
-    }
 }
 
 impl Access {

@@ -206,7 +206,7 @@ impl GroupState {
 
 impl AggregateProgram {
     /// Whether the order in which rows come makes a difference to the result.
-    pub(crate) fn depends_on_order(&self) -> bool {
+    pub fn depends_on_order(&self) -> bool {
         self.keeps_rows() && !self.is_buffered()
     }
 

@@ -11,9 +11,9 @@ use storage::Datum;
 use txn::{Conditions, RowFilter};
 
 use crate::eval::{EvalState, Program, portable};
-use crate::relational::columnar::expression::RunContext;
-use crate::relational::columnar::stage::Manner;
 use crate::relational::operators::scan::{ScanPlan, extend};
+use crate::relational::run_context::Manner;
+use crate::relational::run_context::RunContext;
 use crate::relational::runtime::{Frame, Runtime};
 
 /// Largest size of conditions that travel: they do with each page.

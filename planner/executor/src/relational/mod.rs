@@ -16,26 +16,24 @@
 
 pub mod access;
 pub mod accumulate;
+pub mod adaptive;
 pub mod batch;
-pub(crate) mod build;
-pub mod columnar;
-pub(crate) mod conditions;
+pub mod build;
+pub mod conditions;
 pub mod evaluator;
 pub mod keyed;
 pub mod operators;
 pub mod plan;
 pub mod read_locks;
 pub mod read_paths;
-pub mod rewrite;
+pub mod run_context;
 pub mod runtime;
 pub mod scope;
 pub mod source;
 pub mod spill;
 
+pub use crate::optimizer as rewrite;
 pub use keyed::KeyedPlan;
 pub use runtime::{ModifyHook, NoModify, RowBatches, Runtime};
 pub use scope::{CompiledExprs, QueryPlan, QueryScope, RowEvaluator, plan_query, run};
 pub use source::{RowSource, TransactionSource};
-
-#[cfg(test)]
-pub(crate) mod tests;

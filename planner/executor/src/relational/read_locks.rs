@@ -154,7 +154,10 @@ impl ReadLocks {
     /// SIX where the statement goes on to write what it reads, so that two such statements queue instead of deadlocking.
     /// NOWAIT and SKIP LOCKED take S: they must not queue behind a scan that has only locked rows.
     fn predicate_mode(&self, path: Option<&Path>) -> Mode {
-        let waiting = self.target.as_ref().filter(|target| target.wait == self.wait);
+        let waiting = self
+            .target
+            .as_ref()
+            .filter(|target| matches!(target.wait, LockWait::Wait(_)));
         let writes = match waiting.map(|target| &target.wants) {
             None => false,
             Some(Wants::Part(_, mode)) => *mode == Mode::Exclusive,

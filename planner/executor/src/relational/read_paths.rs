@@ -8,9 +8,9 @@
 use ahash::AHashMap;
 use storage::{Datum, Path, Step};
 
-use crate::bound::visit::{for_each_child, for_each_input, for_each_own_expr};
-use crate::bound::{ColumnId, Expr, ExprKind, Rel};
+use crate::bound::{ColumnId, Rel};
 use crate::modify::derive;
+pub use crate::modify::derive::{for_each_read, for_each_read_of_rel};
 
 /// The relation of a planned query, and the columns it gives.
 #[derive(Debug)]
@@ -44,47 +44,4 @@ pub fn of_scan(reads: &ColumnReads, columns: &[(u16, ColumnId)]) -> Vec<Path> {
         places.map(|steps| Path::new(*position, steps.iter().cloned()))
     });
     derive::minimal(paths.collect())
-}
-
-/// Calls `visit` with each column an expression reads, and the steps into it.
-pub fn for_each_read(expr: &Expr, parameters: &[Datum], visit: &mut dyn FnMut(ColumnId, Vec<Step>)) {
-    if let Some((column, steps)) = derive::place_of(expr, parameters) {
-        visit(column, steps);
-        return;
-    }
-    if let ExprKind::Subquery(subquery) = &expr.kind {
-        // What a subquery gives is used, whichever of its columns that is.
-        for column in subquery.rel.output_columns() {
-            visit(column, Vec::new());
-        }
-        for_each_read_of_rel(&subquery.rel, parameters, visit);
-    }
-    for_each_child(expr, &mut |child| for_each_read(child, parameters, visit));
-}
-
-/// As [`for_each_read`], for all of a relation. Columns that are named by position count as read whole.
-pub fn for_each_read_of_rel(rel: &Rel, parameters: &[Datum], visit: &mut dyn FnMut(ColumnId, Vec<Step>)) {
-    for_each_own_expr(rel, &mut |expr| for_each_read(expr, parameters, visit));
-    let mut whole = |columns: &[ColumnId]| columns.iter().for_each(|column| visit(*column, Vec::new()));
-    match rel {
-        Rel::SetOperation {
-            left_columns,
-            right_columns,
-            ..
-        } => {
-            whole(left_columns);
-            whole(right_columns);
-        }
-        Rel::Distinct { input, on: None } => whole(&input.output_columns()),
-        Rel::With { ctes, .. } => {
-            for cte in ctes {
-                whole(&cte.rel.output_columns());
-                if let Some(recursive) = &cte.recursive {
-                    whole(&recursive.columns);
-                }
-            }
-        }
-        _ => {}
-    }
-    for_each_input(rel, &mut |input| for_each_read_of_rel(input, parameters, visit));
 }

@@ -13,22 +13,24 @@ use tokio_util::sync::CancellationToken;
 use txn::Key;
 
 use crate::bound::{ColumnId, CteId, Modify};
-use crate::eval::{EvalContext, SessionView, SubqueryRows};
+use crate::catalog::{Relation, SystemRows};
+use crate::eval::{EvalContext, SubqueryRows};
 use crate::explain::Observer;
 use crate::modify::writer::StatementWrites;
 use crate::relational::QueryScope;
-use crate::relational::columnar::adaptive::BegunScans;
+use crate::relational::adaptive::{BegunScans, ColumnarEngine};
 use crate::relational::operators::cte::CteBuffer;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::{ColumnReads, QueryReads};
 use crate::relational::source::RowSource;
 use crate::routine::RoutineCall;
+use crate::session::ExecutionSession;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Rows of a running query, in batches.
 pub type RowBatches = BoxStream<'static, SqlResult<Vec<Vec<Datum>>>>;
 
-/// Runs inside of queries what is a statement of its own: data-modifying ones, and functions that users defined.
+/// What operators call beyond their own plan: nested statements, users' functions, system relations, the columnar engine.
 #[async_trait]
 pub trait ModifyHook: Send + Sync {
     /// Runs the statement once, to its end or as its rows are drawn; gives its RETURNING rows. The source is run through
@@ -37,6 +39,16 @@ pub trait ModifyHook: Send + Sync {
 
     /// Looks at what the data-modifying parts of a statement have left to its end, once all have run.
     async fn finish(&self, runtime: &Runtime) -> SqlResult<()>;
+
+    /// Rows of a relation that the server computes.
+    async fn system_rows(&self, relation: &Relation) -> SqlResult<SystemRows> {
+        Err(SqlError::unsupported(format!("reading {} here", relation.name)))
+    }
+
+    /// The columnar engine; without one, every plan runs row by row.
+    fn columnar(&self) -> Option<&'static dyn ColumnarEngine> {
+        None
+    }
 
     /// Runs a function that a user defined; gives the rows of its result, one if it is no set.
     async fn call(&self, call: RoutineCall) -> SqlResult<Vec<Vec<Datum>>> {
@@ -67,7 +79,7 @@ pub struct Runtime {
     /// Where scans read.
     pub source: Arc<dyn RowSource>,
     /// Session facts.
-    pub session: Arc<dyn SessionView>,
+    pub session: Arc<dyn ExecutionSession>,
     /// Parameter values.
     pub parameters: Arc<[Datum]>,
     /// Cancels the statement.
@@ -135,7 +147,8 @@ impl Runtime {
     }
 }
 
-pub(crate) fn cancelled() -> SqlError {
+/// The error of a cancelled statement.
+pub fn cancelled() -> SqlError {
     SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
 }
 
@@ -149,7 +162,7 @@ pub struct Frame {
     /// Rows that stand for whole scans while a locked row is evaluated again.
     pub(crate) replaced: Option<Arc<ReplacedRows>>,
     /// Scans that were begun to choose an engine.
-    pub(crate) begun: Option<BegunScans>,
+    pub begun: Option<BegunScans>,
     /// Scans whose rows the statement will change or lock.
     pub(crate) targets: Arc<[ScanTarget]>,
 }

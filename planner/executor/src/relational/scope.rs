@@ -11,9 +11,11 @@ use storage::Datum;
 use tokio_util::sync::CancellationToken;
 
 use crate::bound::{ColumnId, Expr, Rel};
+use crate::deparse::names::Names;
 use crate::eval::{Layout, OuterScope, Program, SessionView};
 use crate::explain::Observer;
-use crate::explain::names::Names;
+use crate::optimizer::constants::{fold, fold_rel};
+use crate::optimizer::optimise;
 use crate::relational::batch::BATCH_ROWS;
 use crate::relational::build::Builder;
 use crate::relational::build::describe::Recorder;
@@ -21,11 +23,10 @@ use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::plan::Plan;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::QueryReads;
-use crate::relational::rewrite::constants::{fold, fold_rel};
-use crate::relational::rewrite::optimise;
 use crate::relational::runtime::{Budget, Frame, ModifyHook, RowBatches, Runtime};
 use crate::relational::source::{RowSource, TransactionSource};
 use crate::routine::{inline_expr, inline_rel};
+use crate::session::ExecutionSession;
 use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -60,12 +61,7 @@ pub fn plan_query(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView) ->
 }
 
 /// Plans a query, with notes for EXPLAIN.
-pub(crate) fn plan_noted(
-    rel: &Rel,
-    columns: &[ColumnId],
-    session: &dyn SessionView,
-    verbose: bool,
-) -> SqlResult<QueryPlan> {
+pub fn plan_noted(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, verbose: bool) -> SqlResult<QueryPlan> {
     let mut scope = OuterScope::default();
     let mut rel = rel.clone();
     inline_rel(&mut rel, session)?;
@@ -114,7 +110,7 @@ impl QueryScope {
     /// A scope over any source.
     pub fn over(
         source: Arc<dyn RowSource>,
-        session: Arc<dyn SessionView>,
+        session: Arc<dyn ExecutionSession>,
         parameters: Arc<[Datum]>,
         cancel: CancellationToken,
         modify: Arc<dyn ModifyHook>,
@@ -147,7 +143,7 @@ impl QueryScope {
     }
 
     /// The same scope, whose queries are planned and kept by an observer. For a scope that nothing runs in yet.
-    pub(crate) fn observed(mut self, observer: Arc<Observer>) -> Self {
+    pub fn observed(mut self, observer: Arc<Observer>) -> Self {
         if let Some(runtime) = Arc::get_mut(&mut self.runtime) {
             runtime.observer = Some(observer);
         }
@@ -167,8 +163,7 @@ impl QueryScope {
     }
 
     /// The same scope, in which no query leaves the row engine.
-    #[cfg(test)]
-    pub(crate) fn rows_only(&self) -> Self {
+    pub fn rows_only(&self) -> Self {
         let mut scope = self.clone();
         scope.frame.begun = Some(Arc::default());
         scope
@@ -237,7 +232,7 @@ impl CompiledExprs {
             let mut expr = (*expr).clone();
             inline_expr(&mut expr, session)?;
             fold(&mut expr, session)?;
-            crate::relational::rewrite::optimise_subqueries(&mut expr);
+            crate::optimizer::optimise_subqueries(&mut expr);
             programs.push(expressions.program(&expr)?);
         }
         let subplans = expressions.finish();

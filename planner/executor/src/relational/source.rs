@@ -6,7 +6,6 @@ use txn::transaction::{EntryStream, RowStream};
 use txn::{IndexId, Isolation, Key, KeyRange, LockRequest, LockWait, LockedRow, Selection, ShardRows, Shares, TableId};
 
 use crate::SqlResult;
-use crate::catalog::{Relation, SystemRows};
 use crate::statement::StatementContext;
 
 /// What operators read through and lock with.
@@ -26,8 +25,6 @@ pub trait RowSource: Send + Sync {
     fn scan_index(&self, table: TableId, index: IndexId, global: bool, range: KeyRange, reverse: bool) -> EntryStream;
     /// One row.
     async fn get(&self, table: TableId, key: &Key) -> SqlResult<Option<Row>>;
-    /// Rows of a relation that the server computes.
-    async fn system_rows(&self, relation: &Relation) -> SqlResult<SystemRows>;
     /// Takes locks, all or (with [`LockWait::Skip`], answered by `false`) none.
     async fn lock(&self, requests: Vec<LockRequest>, wait: LockWait) -> SqlResult<bool>;
     /// The newest state of a row whose lock is held.
@@ -90,10 +87,6 @@ impl RowSource for TransactionSource {
 
     async fn get(&self, table: TableId, key: &Key) -> SqlResult<Option<Row>> {
         Ok(self.context.transaction.get(table, key).await?)
-    }
-
-    async fn system_rows(&self, relation: &Relation) -> SqlResult<SystemRows> {
-        crate::system::rows(relation, &self.context).await
     }
 
     async fn lock(&self, requests: Vec<LockRequest>, wait: LockWait) -> SqlResult<bool> {

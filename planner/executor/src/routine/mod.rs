@@ -13,9 +13,9 @@
 //!      around it does not look again at what it has read.
 //!  F3  Calls may be nested `run::DEPTH_MAX` deep, whatever the stack of a thread holds.
 
-mod inline;
 mod run;
 
-pub(crate) use inline::{inline_expr, inline_fully, inline_rel};
+pub use planner_binder::inline::{inline_expr, inline_fully, inline_rel};
 pub use run::Calls;
-pub(crate) use run::{RoutineCall, bind_statements, run};
+pub(crate) use run::run;
+pub use run::{RoutineCall, bind_statements};

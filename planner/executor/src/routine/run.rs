@@ -8,11 +8,12 @@ use parking_lot::Mutex;
 use storage::Datum;
 use tokio::task::JoinSet;
 
+use crate::Executor;
 use crate::bind::{Binder, BoundStatement, StatementKind};
 use crate::catalog::{Catalog, Routine};
 use crate::eval::SessionView;
 use crate::functions::{Function, Volatility};
-use crate::statement::{Execution, Planner, Prepared, StatementContext};
+use crate::statement::{DataStatement, Execution, StatementContext};
 use crate::types::{is_row, oid};
 use crate::{SqlError, SqlResult, SqlState, Type, parse};
 
@@ -41,13 +42,13 @@ pub struct Calls {
 }
 
 /// Plans by function and argument types.
-type Plans = HashMap<(u32, Vec<u32>), Arc<[Prepared]>>;
+type Plans = HashMap<(u32, Vec<u32>), Arc<[DataStatement]>>;
 
 /// Binds the statements of a body; `origin` characters stand before it in the client's text, if it is there.
 ///
 /// # Errors
 /// What binding reports; 42P13 if they do not give what the function was declared to return.
-pub(crate) fn bind_statements(
+pub fn bind_statements(
     catalog: &Catalog,
     session: &dyn SessionView,
     routine: &Routine,
@@ -77,7 +78,7 @@ pub(crate) fn bind_statements(
 /// # Errors
 /// What the statements raise; 54001 for too many calls inside of each other.
 pub(crate) async fn run(
-    planner: &Arc<Planner>,
+    executor: &Arc<Executor>,
     context: &StatementContext,
     call: RoutineCall,
 ) -> SqlResult<Vec<Vec<Datum>>> {
@@ -90,7 +91,7 @@ pub(crate) async fn run(
         plans: context.calls.plans.clone(),
     };
     let body = Body {
-        planner: planner.clone(),
+        executor: executor.clone(),
         context: StatementContext {
             parameters: call.args.as_slice().into(),
             calls,
@@ -113,7 +114,7 @@ pub(crate) async fn run(
 
 /// A body at work.
 struct Body {
-    planner: Arc<Planner>,
+    executor: Arc<Executor>,
     context: StatementContext,
     call: RoutineCall,
 }
@@ -141,7 +142,7 @@ impl Body {
         Ok(self.result(rows))
     }
 
-    fn plans(&self, routine: &Routine) -> SqlResult<Arc<[Prepared]>> {
+    fn plans(&self, routine: &Routine) -> SqlResult<Arc<[DataStatement]>> {
         let types: Vec<u32> = self.call.types.iter().map(|ty| ty.oid).collect();
         let key = (routine.id, types);
         let known = self.context.calls.plans.lock().get(&key).cloned();
@@ -159,19 +160,19 @@ impl Body {
                 format!("{verb} is not allowed in a non-volatile function"),
             ));
         }
-        let plans: Arc<[Prepared]> = bound.into_iter().map(|bound| Prepared::of(bound, catalog)).collect();
+        let plans: Arc<[DataStatement]> = bound.into_iter().map(DataStatement::of).collect();
         self.context.calls.plans.lock().insert(key, plans.clone());
         Ok(plans)
     }
 
-    async fn statement(&self, statement: &Prepared, is_last: bool) -> SqlResult<Vec<Vec<Datum>>> {
+    async fn statement(&self, statement: &DataStatement, is_last: bool) -> SqlResult<Vec<Vec<Datum>>> {
         let transaction = &self.context.transaction;
-        transaction.await_tables(statement.tables()).await?;
+        transaction.await_tables(&statement.tables).await?;
         let changes_rows = statement.changes_rows();
         if changes_rows {
             transaction.next_command();
         }
-        let execution = Box::pin(self.planner.execute(&self.context, statement)).await?;
+        let execution = self.executor.execute(&self.context, statement).await?;
         let mut found = Vec::new();
         match execution {
             Execution::Ready { rows, .. } => found = rows,

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use txn::{Node, Service, ServiceId, TransportError, TxnError};
 
 use super::{State, corrupted};
+use crate::Executor;
 use crate::catalog::Sequence;
-use crate::statement::Planner;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// The service that answers.
@@ -64,23 +64,23 @@ pub(super) async fn ask(node: &Node, sequence: u32, parameters: &Sequence, what:
     }
 }
 
-struct Home(Weak<Planner>);
+struct Home(Weak<Executor>);
 
 /// Begins to answer other nodes.
-pub(crate) fn serve(planner: &Arc<Planner>) {
-    planner.node.serve(SERVICE, Arc::new(Home(Arc::downgrade(planner))));
+pub(crate) fn serve(executor: &Arc<Executor>) {
+    executor.node.serve(SERVICE, Arc::new(Home(Arc::downgrade(executor))));
 }
 
 #[async_trait]
 impl Service for Home {
     async fn answer(&self, _: u64, body: Bytes) -> Result<Bytes, TransportError> {
-        let planner = self.0.upgrade();
-        let planner = planner.ok_or_else(|| TransportError::Unreachable("the node is shutting down".into()))?;
-        let term = planner.node.home_term();
+        let executor = self.0.upgrade();
+        let executor = executor.ok_or_else(|| TransportError::Unreachable("the node is shutting down".into()))?;
+        let term = executor.node.home_term();
         let term = term.ok_or_else(|| TransportError::Unreachable("another node is the home".into()))?;
         let failed = |error: serde_json::Error| TransportError::Failed(error.to_string());
         let ask: Ask = serde_json::from_slice(&body).map_err(failed)?;
-        let answer = planner
+        let answer = executor
             .sequences
             .answer_here(term, ask.sequence, &ask.parameters, ask.what)
             .await;

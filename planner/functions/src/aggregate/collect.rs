@@ -5,9 +5,9 @@ use std::sync::Arc;
 use storage::{Array, Datum};
 
 use super::at;
-use crate::functions::call::argument;
-use crate::functions::{Accumulator, CallTypes};
+use crate::call::argument;
 use crate::types::array::{DIMENSIONS_MAX, too_many_dimensions};
+use crate::{Accumulator, CallTypes};
 use crate::{SqlError, SqlResult, SqlState, types};
 
 /// string_agg(text, delimiter): the delimiter of a row stands before its value.

@@ -3,11 +3,11 @@
 use storage::Datum;
 
 use super::at;
+use crate::CallTypes;
 use crate::SqlResult;
-use crate::functions::CallTypes;
-use crate::functions::{Accumulator, compare};
-use crate::types::error::mismatch;
+use crate::types::invalid::mismatch;
 use crate::types::oid;
+use crate::{Accumulator, compare};
 
 /// count
 pub struct Count(pub i64);

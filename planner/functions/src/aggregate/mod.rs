@@ -13,7 +13,7 @@ mod table;
 
 use storage::{Datum, Numeric};
 
-use crate::types::error::mismatch;
+use crate::types::invalid::mismatch;
 use crate::{SqlError, SqlResult, SqlState};
 
 pub(super) use table::FUNCTIONS;

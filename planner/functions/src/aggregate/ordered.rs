@@ -7,10 +7,10 @@ use std::cmp::Ordering;
 use storage::{Array, Datum};
 
 use super::{at, float};
-use crate::functions::datetime::interval;
-use crate::functions::{Accumulator, CallTypes, compare};
-use crate::types::error::{mismatch, out_of_range};
+use crate::datetime::interval;
+use crate::types::invalid::{mismatch, out_of_range};
 use crate::types::oid;
+use crate::{Accumulator, CallTypes, compare};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// mode: the most frequent value, the first of those in order.

@@ -3,9 +3,9 @@
 use storage::Datum;
 
 use super::{at, float};
+use crate::Accumulator;
 use crate::SqlResult;
-use crate::functions::Accumulator;
-use crate::functions::float::overflow;
+use crate::float::overflow;
 
 /// Which relation between the two.
 #[derive(Clone, Copy, Debug)]

@@ -4,9 +4,9 @@ use num_bigint::{BigInt, Sign};
 use storage::{Datum, Numeric};
 
 use super::{at, exact, float};
+use crate::Accumulator;
 use crate::SqlResult;
-use crate::functions::Accumulator;
-use crate::functions::float::overflow;
+use crate::float::overflow;
 
 /// Which measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 use storage::{Datum, Interval, Numeric};
 
 use super::at;
+use crate::Accumulator;
 use crate::SqlResult;
-use crate::functions::Accumulator;
-use crate::functions::datetime::interval;
-use crate::functions::float;
-use crate::types::error::{mismatch, out_of_range};
+use crate::datetime::interval;
+use crate::float;
+use crate::types::invalid::{mismatch, out_of_range};
 
 /// What a sum is turned into at the end.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -6,12 +6,12 @@ use super::ordered::{Hypothetical, Mode, Percentile, Position};
 use super::pairs::{Pairs, Relation};
 use super::spread::{ExactSpread, FloatSpread, Spread};
 use super::sum::{FloatSum, IntegerSum, IntervalSum, NumericSum};
-use crate::functions::Function;
-use crate::functions::define::{aggregate, window};
+use crate::Function;
+use crate::define::{aggregate, window};
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     aggregate(2803, "count", &[], INT8, |_| Box::new(Count(0))),
     aggregate(2147, "count", &[ANY], INT8, |_| Box::new(Count(0))),
     aggregate(2107, "sum", &[INT8], NUMERIC, |_| Box::new(IntegerSum::numeric())),

@@ -6,8 +6,8 @@
 use storage::{Array, Datum};
 
 use super::{checked, null_error, subscript_error};
-use crate::functions::CallContext;
-use crate::functions::call::argument;
+use crate::CallContext;
+use crate::call::argument;
 use crate::types::array::DIMENSIONS_MAX;
 use crate::types::{self, array::too_large};
 use crate::{SqlResult, SqlState};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use storage::{Array, Datum};
 
 use super::{checked, null_error, subscript_error};
-use crate::functions::{CallContext, compare};
 use crate::types;
+use crate::{CallContext, compare};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Element type of the result at the call site.
@@ -37,7 +37,7 @@ fn extend(context: &mut CallContext<'_>, array: Option<&Array>, element: &Datum,
         return Err(one_dimensional());
     };
     if at_end && lower.checked_add(length).is_none() || !at_end && lower.checked_sub(1).is_none() {
-        return Err(types::error::out_of_range("integer out of range"));
+        return Err(types::invalid::out_of_range("integer out of range"));
     }
     let mut elements = Vec::with_capacity(array.elements.len() + 1);
     if !at_end {

@@ -4,8 +4,8 @@ use storage::{Array, Datum};
 
 use super::combine::same;
 use super::{null_error, subscript_error};
-use crate::functions::call::argument;
-use crate::functions::{CallContext, compare};
+use crate::call::argument;
+use crate::{CallContext, compare};
 use crate::{SqlError, SqlResult, SqlState};
 
 fn one_dimensional(array: &Array) -> SqlResult<()> {

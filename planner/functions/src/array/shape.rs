@@ -5,8 +5,8 @@ use std::sync::Arc;
 use storage::{Array, Datum};
 
 use crate::SqlResult;
-use crate::functions::call::argument;
-use crate::functions::{CallContext, RowIterator};
+use crate::call::argument;
+use crate::{CallContext, RowIterator};
 
 fn dimension(array: &Array, number: i32) -> Option<(i32, i32)> {
     usize::try_from(number)

@@ -2,15 +2,15 @@
 
 use super::combine::{append, concatenate, fill, prepend, remove, replace, trim};
 use super::{search, set_element, set_slice, shape};
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary, binary_with, ternary, ternary_with, unary};
-use crate::functions::define::{rows, scalar};
+use crate::CallContext;
+use crate::Function;
+use crate::call::{binary, binary_with, ternary, ternary_with, unary};
+use crate::define::{rows, scalar};
 use crate::types::oid::*;
 use storage::{Array, Datum};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(378, "array_append", &[ANYCOMPATIBLEARRAY, ANYCOMPATIBLE], ANYCOMPATIBLEARRAY, |c, a| binary_with(append, c, a)).lenient(),
     scalar(379, "array_prepend", &[ANYCOMPATIBLE, ANYCOMPATIBLEARRAY], ANYCOMPATIBLEARRAY, |c, a| binary_with(prepend, c, a)).lenient(),
     scalar(383, "array_cat", &[ANYCOMPATIBLEARRAY, ANYCOMPATIBLEARRAY], ANYCOMPATIBLEARRAY, |_, a| binary(concatenate, a)).lenient(),

@@ -4,18 +4,18 @@ use super::{
     arrays, date_to_moment, date_to_timestamp, equal, greater, greater_or_equal, greatest, larger_array, larger_padded,
     least, less, less_or_equal, local_to_moment, not_equal, oid_vectors, order, records, smaller_array, smaller_padded,
 };
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary, binary_with};
-use crate::functions::define::scalar;
-use crate::functions::value::{Date, Oid, Padded, Record, Tid, Time, TimeTz, Timestamp, TimestampTz, Uuid};
+use crate::CallContext;
+use crate::Function;
+use crate::call::{binary, binary_with};
+use crate::define::scalar;
 use crate::types::oid::*;
+use crate::value::{Date, Oid, Padded, Record, Tid, Time, TimeTz, Timestamp, TimestampTz, Uuid};
 use std::cmp::Ordering;
 use std::sync::Arc;
 use storage::{Array, Datum, Interval, Jsonb, Numeric};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(60, "booleq", &[BOOL, BOOL], BOOL, |_, a| binary(equal::<bool>, a)),
     scalar(84, "boolne", &[BOOL, BOOL], BOOL, |_, a| binary(not_equal::<bool>, a)),
     scalar(56, "boollt", &[BOOL, BOOL], BOOL, |_, a| binary(less::<bool>, a)),

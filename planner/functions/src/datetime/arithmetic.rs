@@ -4,14 +4,14 @@ use storage::{Datum, Interval};
 
 use super::convert::date_to_timestamp;
 use super::{interval, out_of_range};
-use crate::functions::CallContext;
-use crate::functions::compare;
-use crate::functions::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
+use crate::compare;
 use crate::types::calendar::{
     self, Fields, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, days_in_month,
 };
 use crate::types::datetime::{local_fields, moment_of};
 use crate::types::zone::Zone;
+use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 fn is_infinite(micros: i64) -> bool {

@@ -3,11 +3,11 @@
 use storage::Interval;
 
 use super::out_of_range;
-use crate::functions::CallContext;
-use crate::functions::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar::{self, EPOCH_DIFFERENCE_SECONDS, MICROS_PER_DAY, MICROS_PER_SECOND, TIMESTAMP_END};
 use crate::types::datetime::{self, local_fields};
 use crate::types::zone::Zone;
+use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
 use crate::{SqlResult, SqlState};
 
 /// Midnight of a date.

@@ -3,7 +3,7 @@
 use storage::Interval;
 
 use super::out_of_range;
-use crate::functions::integer::division_by_zero;
+use crate::integer::division_by_zero;
 use crate::types::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, SECONDS_PER_DAY};
 use crate::{SqlError, SqlResult};
 

@@ -4,13 +4,13 @@ use storage::{Datum, Interval};
 
 use super::convert::timestamp_to_moment;
 use super::out_of_range;
-use crate::functions::CallContext;
-use crate::functions::call::argument;
-use crate::functions::value::{Date, Time, Timestamp, TimestampTz};
+use crate::CallContext;
+use crate::call::argument;
 use crate::types::calendar::{self, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 use crate::types::datetime::decode::displacement;
 use crate::types::datetime::unknown_zone;
 use crate::types::zone::{self, Zone, ZoneName};
+use crate::value::{Date, Time, Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 fn refuse(message: String) -> SqlError {

@@ -1,10 +1,10 @@
 //! The present: now, current_date, localtime and their kin.
 
-use crate::functions::CallContext;
-use crate::functions::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar;
 use crate::types::datetime::local_fields;
 use crate::types::modifier::{round_time, round_timestamp};
+use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
 use std::fmt::Write;
 
 /// Precision of `CURRENT_TIME` without one.

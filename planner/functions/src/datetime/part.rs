@@ -4,13 +4,13 @@
 
 use storage::{Datum, Interval, Numeric};
 
-use crate::functions::CallContext;
-use crate::functions::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar::{
     self, EPOCH_DIFFERENCE_SECONDS, Fields, MICROS_PER_DAY, MICROS_PER_SECOND, SECONDS_PER_DAY,
 };
 use crate::types::datetime::local_fields;
 use crate::types::datetime::token::{self, Unit};
+use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// A part before it is a numeric or a double.

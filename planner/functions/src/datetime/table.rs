@@ -7,18 +7,18 @@ use super::arithmetic::{
 };
 use super::part::{self, Part};
 use super::{add_interval, convert, date_to_timestamp, interval, make, now, truncate, zone};
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary, binary_with, nullary_with, ternary, unary, unary_with};
-use crate::functions::define::scalar;
-use crate::functions::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
+use crate::Function;
+use crate::call::{binary, binary_with, nullary_with, ternary, unary, unary_with};
+use crate::define::scalar;
 use crate::types::datetime::interval::fit as fit_interval;
 use crate::types::modifier::{round_time, round_timestamp};
 use crate::types::oid::*;
+use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
 use storage::Interval;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(1169, "interval_pl", &[INTERVAL, INTERVAL], INTERVAL, |_, a| binary(interval::add, a)),
     scalar(1170, "interval_mi", &[INTERVAL, INTERVAL], INTERVAL, |_, a| binary(interval::subtract, a)),
     scalar(1168, "interval_um", &[INTERVAL], INTERVAL, |_, a| unary(interval::negate, a)),

@@ -5,12 +5,12 @@ use storage::Interval;
 use super::out_of_range;
 use super::part::{not_recognized, not_supported};
 use super::zone::zone_of;
-use crate::functions::CallContext;
-use crate::functions::value::{Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar::{self, Fields, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 use crate::types::datetime::token::{IntervalWord, Unit, interval_word};
 use crate::types::datetime::{local_fields, moment_of};
 use crate::types::zone::Zone;
+use crate::value::{Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Finds a unit; unlike `extract`, only those that intervals know.

@@ -3,12 +3,12 @@
 use storage::Interval;
 
 use super::convert::{moment_to_timestamp, timestamp_to_moment};
-use crate::functions::CallContext;
-use crate::functions::value::{TimeTz, Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar::{self, MICROS_PER_DAY, MICROS_PER_SECOND};
 use crate::types::datetime::decode::{abbreviation_offset, abbreviation_offset_at};
 use crate::types::datetime::{unknown_zone, write};
 use crate::types::zone::{self, Zone, ZoneName};
+use crate::value::{TimeTz, Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 fn lookup(name: &str) -> SqlResult<ZoneName> {

@@ -2,7 +2,7 @@
 
 use super::mathematics::RADIANS_PER_DEGREE;
 use crate::SqlResult;
-use crate::types::error::out_of_range;
+use crate::types::invalid::out_of_range;
 
 /// sin of an angle in 0..=30, scaled so that 30 gives 0.5.
 fn sine_0_to_30(degrees: f64) -> f64 {

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use super::checked;
-use crate::functions::CallContext;
-use crate::types::error::out_of_range;
+use crate::CallContext;
+use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// π / 180

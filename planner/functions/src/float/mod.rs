@@ -5,7 +5,7 @@ mod mathematics;
 mod table;
 
 use super::integer::{Integer, division_by_zero};
-use crate::types::error::out_of_range;
+use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult};
 
 pub(super) use table::FUNCTIONS;

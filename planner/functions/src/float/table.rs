@@ -6,14 +6,14 @@ use super::mathematics::{
     sign, square_root, width_bucket, within,
 };
 use super::{add, checked, degrees, divide, multiply, narrow, subtract, to_integer};
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary, nullary, nullary_with, quaternary, unary, unary_with};
-use crate::functions::define::scalar;
+use crate::CallContext;
+use crate::Function;
+use crate::call::{binary, nullary, nullary_with, quaternary, unary, unary_with};
+use crate::define::scalar;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(204, "float4pl", &[FLOAT4, FLOAT4], FLOAT4, |_, a| binary(add::<f32>, a)),
     scalar(205, "float4mi", &[FLOAT4, FLOAT4], FLOAT4, |_, a| binary(subtract::<f32>, a)),
     scalar(202, "float4mul", &[FLOAT4, FLOAT4], FLOAT4, |_, a| binary(multiply::<f32>, a)),

@@ -47,7 +47,7 @@ pub fn numeric(text: &str, template: &str) -> SqlResult<Option<Numeric>> {
     let number: Numeric = format!("{sign}{digits}").parse().map_err(|_| {
         // What was read keeps the blank of its sign in the message.
         let shown = format!("{}{digits}", char::from(reader.sign));
-        crate::types::error::invalid_text("numeric", &shown)
+        crate::types::invalid::invalid_text("numeric", &shown)
     })?;
     let scale = reader.after as i32;
     let precision = (pattern.before + pattern.multiply) as i32 + scale;

@@ -1,13 +1,13 @@
 //! to_char, to_date, to_timestamp and to_number.
 
 use super::{number_in, number_out, time_in, time_out};
-use crate::functions::Function;
-use crate::functions::call::{binary, binary_with};
-use crate::functions::define::scalar;
+use crate::Function;
+use crate::call::{binary, binary_with};
+use crate::define::scalar;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(2049, "to_char", &[TIMESTAMP, TEXT], TEXT, |_, a| binary(time_out::timestamp, a)).stable(),
     scalar(1770, "to_char", &[TIMESTAMPTZ, TEXT], TEXT, |c, a| binary_with(time_out::moment, c, a)).stable(),
     scalar(1768, "to_char", &[INTERVAL, TEXT], TEXT, |_, a| binary(time_out::interval, a)).stable(),

@@ -3,15 +3,15 @@
 use super::invalid_time;
 use super::time_out::{DAYS, MONTHS};
 use super::time_pattern::{Calendar, Field, Key, Part, is_separator, parse};
-use crate::functions::CallContext;
-use crate::functions::datetime::out_of_range;
-use crate::functions::value::{Date, TimestampTz};
+use crate::CallContext;
+use crate::datetime::out_of_range;
 use crate::types::calendar::{self, Fields, days_in_month, is_leap};
 use crate::types::datetime::Fault;
 use crate::types::datetime::decode::offset_at;
 use crate::types::modifier::round_timestamp;
 use crate::types::number::is_space;
 use crate::types::zone::DISPLACEMENT_HOURS_MAX;
+use crate::value::{Date, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Fields read so far; 0 is not set.

@@ -6,9 +6,9 @@ use storage::Interval;
 
 use super::time_pattern::{Field, Key, NameCase, Part, parse};
 use super::{invalid_time, ordinal, roman::roman};
-use crate::functions::CallContext;
-use crate::functions::value::{Timestamp, TimestampTz};
+use crate::CallContext;
 use crate::types::calendar::{self, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use crate::value::{Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult};
 
 /// Full names of months.

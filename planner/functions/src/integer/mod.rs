@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::value::Oid;
 use crate::types::character::char_of_byte;
-use crate::types::error::out_of_range;
+use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult, SqlState};
 
 pub(super) use table::FUNCTIONS;

@@ -4,15 +4,15 @@ use super::{
     absolute, add, divide, greatest_common_divisor, least_common_multiple, modulo, multiply, narrow, negate, subtract,
     to_char, to_oid,
 };
-use crate::functions::Function;
-use crate::functions::call::{binary, unary};
-use crate::functions::define::scalar;
-use crate::functions::value::Oid;
+use crate::Function;
+use crate::call::{binary, unary};
+use crate::define::scalar;
 use crate::types::character::byte_of_char;
 use crate::types::oid::*;
+use crate::value::Oid;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(176, "int2pl", &[INT2, INT2], INT2, |_, a| binary(add::<i16>, a)),
     scalar(180, "int2mi", &[INT2, INT2], INT2, |_, a| binary(subtract::<i16>, a)),
     scalar(152, "int2mul", &[INT2, INT2], INT2, |_, a| binary(multiply::<i16>, a)),

@@ -8,15 +8,15 @@ use storage::{Array, Datum, JsonKind, Jsonb};
 
 use super::text::{self, Kind};
 use super::{invalid, texts};
+use crate::Function;
 use crate::SqlResult;
-use crate::functions::Function;
-use crate::functions::call::{binary, unary};
-use crate::functions::define::scalar;
-use crate::functions::value::Json;
+use crate::call::{binary, unary};
+use crate::define::scalar;
 use crate::types::oid::*;
+use crate::value::Json;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3478, "jsonb_object_field", &[JSONB, TEXT], JSONB, |_, a| binary(|j: &Jsonb, key: &str| j.get(key), a)),
     scalar(3214, "jsonb_object_field_text", &[JSONB, TEXT], TEXT, |_, a| binary(|j: &Jsonb, key: &str| as_text(j.view().get(key)), a)),
     scalar(3215, "jsonb_array_element", &[JSONB, INT4], JSONB, |_, a| binary(|j: &Jsonb, n: i32| element(j, n).map(|found| j.share(found)), a)),

@@ -4,15 +4,15 @@ use storage::{Datum, JsonBuilder};
 
 use super::encode::{is_structured, key_text, quote, write_json, write_jsonb};
 use super::{built, invalid};
-use crate::eval::SessionView;
-use crate::eval::session::FixedSession;
-use crate::functions::define::aggregate;
-use crate::functions::{Accumulator, Function};
+use crate::define::aggregate;
+use crate::types::SessionFacts;
 use crate::types::oid::*;
+use crate::types::session::FixedSession;
+use crate::{Accumulator, Function};
 use crate::{SqlResult, Type};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     aggregate(3175, "json_agg", &[ANYELEMENT], JSON, |t| Box::new(JsonAgg { types: t.args.to_vec(), out: None })).lenient().stable(),
     aggregate(3267, "jsonb_agg", &[ANYELEMENT], JSONB, |t| Box::new(JsonbAgg { types: t.args.to_vec(), items: None, object: false })).lenient().stable(),
     aggregate(3197, "json_object_agg", &[ANY, ANY], JSON, |t| Box::new(JsonObjectAgg { types: t.args.to_vec(), out: None })).lenient().stable(),
@@ -34,7 +34,7 @@ impl Accumulator for JsonAgg {
         self.add_with(&FixedSession::default(), args)
     }
 
-    fn add_with(&mut self, session: &dyn SessionView, args: &[Datum]) -> SqlResult<()> {
+    fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let value = args.first().unwrap_or(&Datum::Null);
         let first = self.out.is_none();
         let out = self.out.get_or_insert_with(|| String::from("["));
@@ -67,7 +67,7 @@ impl Accumulator for JsonObjectAgg {
         self.add_with(&FixedSession::default(), args)
     }
 
-    fn add_with(&mut self, session: &dyn SessionView, args: &[Datum]) -> SqlResult<()> {
+    fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let [key, value] = args else { return Ok(()) };
         if key.is_null() {
             return Err(invalid("field name must not be null"));
@@ -115,7 +115,7 @@ impl Accumulator for JsonbAgg {
         self.add_with(&FixedSession::default(), args)
     }
 
-    fn add_with(&mut self, session: &dyn SessionView, args: &[Datum]) -> SqlResult<()> {
+    fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let Some(value) = args.last() else { return Ok(()) };
         let key = match args.first() {
             Some(key) if self.object && key.is_null() => return Err(invalid("field name must not be null")),

@@ -6,15 +6,15 @@ use storage::jsonb::{self, EditError, JsonBuilder, SetMode};
 use storage::{Array, Datum, Jsonb};
 
 use super::{invalid, path_elements, text};
-use crate::functions::Function;
-use crate::functions::call::{binary, quaternary, unary};
-use crate::functions::define::scalar;
-use crate::functions::value::{Argument, Json};
+use crate::Function;
+use crate::call::{binary, quaternary, unary};
+use crate::define::scalar;
 use crate::types::oid::*;
+use crate::value::{Argument, Json};
 use crate::{SqlError, SqlResult, SqlState};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3305, "jsonb_set", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, |_, a| quaternary(set, a)).defaults(&["true"]),
     scalar(5054, "jsonb_set_lax", &[JSONB, TEXT_ARRAY, JSONB, BOOL, TEXT], JSONB, |_, a| set_lax(a)).lenient().defaults(&["true", "use_json_null"]),
     scalar(3579, "jsonb_insert", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, |_, a| quaternary(insert, a)).defaults(&["false"]),

@@ -4,14 +4,14 @@ use storage::{Array, Datum, JsonBuilder, Jsonb};
 
 use super::encode::{key_text, quote, write_json, write_jsonb};
 use super::{built, invalid, texts};
-use crate::bind::VARIADIC_MARK;
-use crate::functions::define::scalar;
-use crate::functions::{CallContext, Function};
+use crate::VARIADIC_MARK;
+use crate::define::scalar;
 use crate::types::oid::*;
+use crate::{CallContext, Function};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3176, "to_json", &[ANYELEMENT], JSON, to_json).stable(),
     scalar(3787, "to_jsonb", &[ANYELEMENT], JSONB, to_jsonb).stable(),
     scalar(3155, "row_to_json", &[RECORD], JSON, to_json).stable(),

@@ -3,15 +3,15 @@
 use storage::{Datum, JsonKind, Jsonb, Numeric};
 
 use super::invalid;
+use crate::Function;
 use crate::SqlResult;
-use crate::functions::Function;
-use crate::functions::call::unary;
-use crate::functions::define::scalar;
-use crate::types::error::out_of_range;
+use crate::call::unary;
+use crate::define::scalar;
+use crate::types::invalid::out_of_range;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3556, "bool", &[JSONB], BOOL, |_, a| unary(|j: &Jsonb| j.view().as_bool().ok_or_else(|| cannot_cast(j, "boolean")), a)),
     scalar(3449, "numeric", &[JSONB], NUMERIC, |_, a| unary(|j: &Jsonb| number(j, "numeric"), a)),
     scalar(3450, "int2", &[JSONB], INT2, |_, a| unary(|j: &Jsonb| number(j, "smallint")?.to_i16_rounded().ok_or_else(|| out_of_range("smallint out of range")), a)),

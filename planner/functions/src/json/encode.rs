@@ -7,9 +7,9 @@ use storage::jsonb::{JsonBuilder, write_escaped};
 use storage::{Array, Datum, Jsonb};
 
 use super::invalid;
-use crate::bound::shape;
-use crate::eval::SessionView;
+use crate::types::SessionFacts;
 use crate::types::record::natural_type;
+use crate::types::shape;
 use crate::types::style::DateFormat;
 use crate::types::{self, Style, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -30,7 +30,7 @@ enum Form<'a> {
     Record(&'a [Datum]),
 }
 
-fn form<'a>(datum: &'a Datum, ty: Type, session: &dyn SessionView) -> SqlResult<Form<'a>> {
+fn form<'a>(datum: &'a Datum, ty: Type, session: &dyn SessionFacts) -> SqlResult<Form<'a>> {
     let printed = |datum: &Datum| {
         let mut out = String::new();
         types::output(ty, datum, session, &mut out)?;
@@ -91,7 +91,7 @@ pub(super) fn iso(datum: &Datum, style: &Arc<Style>) -> String {
 }
 
 /// Names and types of a record's fields; `f1`, `f2`, … where nothing is known.
-pub(super) fn fields<'a>(record: &'a [Datum], ty: Type, session: &dyn SessionView) -> Vec<(Cow<'a, str>, Type)> {
+pub(super) fn fields<'a>(record: &'a [Datum], ty: Type, session: &dyn SessionFacts) -> Vec<(Cow<'a, str>, Type)> {
     let known = shape::fields(ty).or_else(|| session.composite_columns(ty.oid));
     let field = |(index, value): (usize, &Datum)| match known.as_ref().and_then(|known| known.get(index)) {
         Some((name, ty)) => (Cow::Owned(name.clone()), *ty),
@@ -129,7 +129,7 @@ pub(super) fn write_json(
     out: &mut String,
     datum: &Datum,
     ty: Type,
-    session: &dyn SessionView,
+    session: &dyn SessionFacts,
     pretty: bool,
 ) -> SqlResult<()> {
     write_nested(out, datum, ty, session, pretty, 0)
@@ -139,7 +139,7 @@ fn write_nested(
     out: &mut String,
     datum: &Datum,
     ty: Type,
-    session: &dyn SessionView,
+    session: &dyn SessionFacts,
     pretty: bool,
     depth: usize,
 ) -> SqlResult<()> {
@@ -220,7 +220,7 @@ pub(super) fn write_jsonb(
     builder: &mut JsonBuilder,
     datum: &Datum,
     ty: Type,
-    session: &dyn SessionView,
+    session: &dyn SessionFacts,
 ) -> SqlResult<()> {
     write_jsonb_nested(builder, datum, ty, session, 0)
 }
@@ -229,7 +229,7 @@ fn write_jsonb_nested(
     builder: &mut JsonBuilder,
     datum: &Datum,
     ty: Type,
-    session: &dyn SessionView,
+    session: &dyn SessionFacts,
     depth: usize,
 ) -> SqlResult<()> {
     if depth > DEPTH_MAX {
@@ -288,7 +288,7 @@ fn write_jsonb_dimension<'a>(
 }
 
 /// A value as a member's key. NULL is the caller's to refuse.
-pub(super) fn key_text(datum: &Datum, ty: Type, session: &dyn SessionView) -> SqlResult<String> {
+pub(super) fn key_text(datum: &Datum, ty: Type, session: &dyn SessionFacts) -> SqlResult<String> {
     Ok(match form(datum, ty, session)? {
         Form::Null => String::new(),
         Form::Bool(value) => value.to_string(),

@@ -4,16 +4,16 @@ use storage::{Datum, JsonKind, JsonRef, Jsonb};
 
 use super::invalid;
 use super::text::{self, Kind};
-use crate::functions::Function;
-use crate::functions::define::set;
-use crate::functions::value::{Argument, Json};
+use crate::Function;
+use crate::define::set;
 use crate::types::oid::*;
+use crate::value::{Argument, Json};
 use crate::{SqlError, SqlResult};
 
 type Rows = SqlResult<Vec<Vec<Datum>>>;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     set(3208, "jsonb_each", &[JSONB], RECORD, |_, a| jsonb_each("jsonb_each", a, |value| Datum::Jsonb(value.to_owned()))).columns(&[("key", TEXT), ("value", JSONB)]),
     set(3932, "jsonb_each_text", &[JSONB], RECORD, |_, a| jsonb_each("jsonb_each_text", a, to_text)).columns(&[("key", TEXT), ("value", TEXT)]),
     set(3219, "jsonb_array_elements", &[JSONB], JSONB, |_, a| jsonb_elements(a, |value| Datum::Jsonb(value.to_owned()))).columns(&[("value", JSONB)]),

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use storage::{Array, Datum, Jsonb};
 
-use crate::types::error::mismatch;
+use crate::types::invalid::mismatch;
 use crate::{SqlError, SqlResult, SqlState};
 
 pub use change::assign;

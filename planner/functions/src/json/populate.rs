@@ -6,16 +6,16 @@ use storage::{Array, Datum, JsonKind, JsonRef, Jsonb};
 
 use super::text::{self, Kind};
 use super::{encode, invalid};
-use crate::bound::shape;
-use crate::eval::SessionView;
-use crate::functions::define::{scalar, set};
-use crate::functions::{CallContext, Function};
+use crate::define::{scalar, set};
+use crate::types::SessionFacts;
 use crate::types::oid::*;
+use crate::types::shape;
 use crate::types::{self, element_of};
+use crate::{CallContext, Function};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3960, "json_populate_record", &[ANYELEMENT, JSON, BOOL], ANYELEMENT, |c, a| populate(c, a, "json_populate_record")).lenient().stable().defaults(&["false"]),
     scalar(3209, "jsonb_populate_record", &[ANYELEMENT, JSONB], ANYELEMENT, |c, a| populate(c, a, "jsonb_populate_record")).lenient().stable(),
     scalar(3204, "json_to_record", &[JSON], RECORD, to_record).stable(),
@@ -126,7 +126,7 @@ impl<'a> Members<'a> {
 type Columns = Arc<[(String, Type)]>;
 
 /// Names and types of a row type's columns.
-fn columns(ty: Type, session: &dyn SessionView) -> Option<Columns> {
+fn columns(ty: Type, session: &dyn SessionFacts) -> Option<Columns> {
     shape::fields(ty).or_else(|| session.composite_columns(ty.oid))
 }
 
@@ -274,7 +274,7 @@ fn record(
     columns: &Columns,
     base: Option<&[Datum]>,
     source: &Source<'_>,
-    session: &dyn SessionView,
+    session: &dyn SessionFacts,
     depth: usize,
 ) -> SqlResult<Datum> {
     if depth > DEPTH_MAX {
@@ -297,7 +297,7 @@ fn record(
             None => base.and_then(|base| base.get(index)).cloned().unwrap_or(Datum::Null),
         };
         if let Some(domain) = domains.get(index).copied().flatten() {
-            crate::domain::check(session, domain, &value)?;
+            session.check_domain(domain, &value)?;
         }
         fields.push(value);
     }
@@ -305,7 +305,7 @@ fn record(
 }
 
 /// One value as a SQL type.
-fn field(ty: Type, value: Source<'_>, name: &str, session: &dyn SessionView, depth: usize) -> SqlResult<Datum> {
+fn field(ty: Type, value: Source<'_>, name: &str, session: &dyn SessionFacts, depth: usize) -> SqlResult<Datum> {
     let kind = value.kind();
     if kind == Kind::Null {
         return Ok(Datum::Null);
@@ -349,7 +349,7 @@ fn field(ty: Type, value: Source<'_>, name: &str, session: &dyn SessionView, dep
 /// An array being read.
 struct Place<'a> {
     name: &'a str,
-    session: &'a dyn SessionView,
+    session: &'a dyn SessionFacts,
     depth: usize,
     element: Type,
 }

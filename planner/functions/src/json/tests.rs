@@ -5,9 +5,9 @@
 
 use storage::Datum;
 
-use crate::eval::session::FixedSession;
-use crate::functions::{Body, CallContext, CallTypes, Function, by_name};
+use crate::types::session::FixedSession;
 use crate::types::{self, oid};
+use crate::{Body, CallContext, CallTypes, Function, by_name};
 use crate::{SqlError, SqlResult, Type};
 
 /// Argument types and values of a recorded call.
@@ -144,6 +144,7 @@ pub(super) fn describe(error: &SqlError) -> String {
 
 /// Checks every line of a recording.
 pub(super) fn check_recording(recording: &str) {
+    crate::install();
     let mut wrong = Vec::new();
     let mut count = 0;
     for line in recording

@@ -5,7 +5,7 @@ mod table;
 use storage::Numeric;
 
 use super::integer::Integer;
-use crate::types::error::out_of_range;
+use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult, SqlState};
 
 pub(super) use table::FUNCTIONS;

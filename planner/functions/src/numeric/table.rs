@@ -1,14 +1,14 @@
 //! Functions of numeric.
 
 use super::{to_float4, to_float8, to_integer, width_bucket};
-use crate::functions::Function;
-use crate::functions::call::{binary, quaternary, unary};
-use crate::functions::define::scalar;
+use crate::Function;
+use crate::call::{binary, quaternary, unary};
+use crate::define::scalar;
 use crate::types::oid::*;
 use storage::Numeric;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(1724, "numeric_add", &[NUMERIC, NUMERIC], NUMERIC, |_, a| binary(Numeric::add, a)),
     scalar(1725, "numeric_sub", &[NUMERIC, NUMERIC], NUMERIC, |_, a| binary(Numeric::sub, a)),
     scalar(1726, "numeric_mul", &[NUMERIC, NUMERIC], NUMERIC, |_, a| binary(Numeric::mul, a)),

@@ -3,8 +3,8 @@
 use storage::Datum;
 
 use super::{Flags, Regex, Subject, compile, similar};
-use crate::functions::CallContext;
-use crate::functions::call::argument;
+use crate::CallContext;
+use crate::call::argument;
 use crate::types::{array, oid};
 use crate::{SqlError, SqlResult, SqlState};
 

@@ -1,13 +1,13 @@
 //! Functions of regular expressions.
 
 use super::functions::{self, is_match};
-use crate::functions::Function;
-use crate::functions::call::{binary, ternary, unary};
-use crate::functions::define::{scalar, set};
+use crate::Function;
+use crate::call::{binary, ternary, unary};
+use crate::define::{scalar, set};
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(1254, "textregexeq", &[TEXT, TEXT], BOOL, |_, a| binary(|x: &str, y: &str| is_match(x, y, false), a)),
     scalar(1658, "bpcharregexeq", &[BPCHAR, TEXT], BOOL, |_, a| binary(|x: &str, y: &str| is_match(x, y, false), a)),
     scalar(1256, "textregexne", &[TEXT, TEXT], BOOL, |_, a| binary(|x: &str, y: &str| is_match(x, y, false).map(|found| !found), a)),

@@ -1,12 +1,12 @@
 //! generate_series of every type.
 
 use super::{integers, moments, numerics, timestamps};
-use crate::functions::Function;
-use crate::functions::define::rows;
+use crate::Function;
+use crate::define::rows;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     rows(1067, "generate_series", &[INT4, INT4], INT4, integers::<i32>),
     rows(1066, "generate_series", &[INT4, INT4, INT4], INT4, integers::<i32>),
     rows(1069, "generate_series", &[INT8, INT8], INT8, integers::<i64>),

@@ -1,5 +1,5 @@
 //! System information: the session, settings, types, sequences; and what the owner of the catalogs answers through
-//! [`crate::eval::SessionView::catalog_call`].
+//! [`crate::types::SessionFacts::catalog_call`].
 
 mod size;
 mod table;

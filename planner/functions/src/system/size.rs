@@ -2,7 +2,7 @@
 
 use storage::Numeric;
 
-use crate::types::error::out_of_range;
+use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Units, and the size below which the unit is kept (10 of the next unit, half a step tighter after the first).

@@ -5,17 +5,17 @@ use super::{
     set_config, size_bytes, size_pretty, sleep, sleep_until, timezone_abbreviations, timezone_names, user_by_id,
     version,
 };
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary_with, nullary, nullary_with, ternary_with, unary, unary_with};
-use crate::functions::define::{scalar, set};
-use crate::functions::value::{Oid, Uuid};
+use crate::CallContext;
+use crate::Function;
+use crate::call::{binary_with, nullary, nullary_with, ternary_with, unary, unary_with};
+use crate::define::{scalar, set};
 use crate::types::oid::*;
 use crate::types::{oid, reg};
+use crate::value::{Oid, Uuid};
 use storage::{Array, Datum, Interval, Numeric};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(89, "version", &[], TEXT, |_, a| nullary(version, a)).stable(),
     scalar(861, "current_database", &[], NAME, |c, a| nullary_with(|c: &mut CallContext<'_>| c.session.current_database(), c, a)).stable(),
     scalar(745, "current_user", &[], NAME, |c, a| nullary_with(|c: &mut CallContext<'_>| c.session.current_user(), c, a)).stable(),

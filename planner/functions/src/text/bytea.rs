@@ -15,7 +15,7 @@ pub fn overlay(bytes: &[u8], with: &[u8], start: i32, count: i32) -> SqlResult<V
     }
     let after = start
         .checked_add(count)
-        .ok_or_else(|| crate::types::error::out_of_range("integer out of range"))?;
+        .ok_or_else(|| crate::types::invalid::out_of_range("integer out of range"))?;
     let mut out = substring(bytes, 1, Some(start - 1))?;
     out.extend(with);
     out.extend(substring(bytes, after, None)?);

@@ -1,52 +1,14 @@
 //! Quoting, and putting values together: concat, concat_ws, format, parse_ident.
 
-use std::collections::HashSet;
-use std::sync::LazyLock;
-
 use storage::{Array, Datum};
 
 use super::text_of;
-use crate::bind::VARIADIC_MARK;
-use crate::functions::CallContext;
-use crate::functions::call::argument;
+use crate::CallContext;
+use crate::VARIADIC_MARK;
+use crate::call::argument;
+pub use crate::types::ident::{keywords, quote_identifier};
 use crate::types::{self, Type, array, oid};
 use crate::{SqlError, SqlResult, SqlState};
-
-/// Every keyword as `word:category`, with `-` behind those that cannot be a bare label. Categories are those of
-/// `pg_get_keywords`: (U)nreserved, (C)olumn name, (T)ype or function name, (R)eserved.
-const KEYWORDS: &str = include_str!("keywords.txt");
-
-/// Every keyword: the word, its category, and whether it can be a label without AS.
-pub fn keywords() -> impl Iterator<Item = (&'static str, char, bool)> {
-    KEYWORDS.split_ascii_whitespace().filter_map(|entry| {
-        let (word, rest) = entry.split_once(':')?;
-        Some((word, rest.chars().next()?, !rest.ends_with('-')))
-    })
-}
-
-/// Whether a name is a keyword that needs quotes.
-pub fn is_keyword(name: &str) -> bool {
-    static RESERVED: LazyLock<HashSet<&'static str>> = LazyLock::new(|| {
-        keywords()
-            .filter(|(_, category, _)| *category != 'U')
-            .map(|(word, _, _)| word)
-            .collect()
-    });
-    RESERVED.contains(name)
-}
-
-/// `quote_ident`: quotes a name if it needs them.
-pub fn quote_identifier(name: &str) -> String {
-    let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase() || c == '_')
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-    if is_plain && !is_keyword(name) {
-        name.to_owned()
-    } else {
-        format!("\"{}\"", name.replace('"', "\"\""))
-    }
-}
 
 /// `quote_literal`
 pub fn quote_literal(text: &str) -> String {

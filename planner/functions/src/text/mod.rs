@@ -101,7 +101,7 @@ fn overlay(text: &str, with: &str, start: i32, count: i32) -> SqlResult<String> 
     }
     let after = start
         .checked_add(count)
-        .ok_or_else(|| crate::types::error::out_of_range("integer out of range"))?;
+        .ok_or_else(|| crate::types::invalid::out_of_range("integer out of range"))?;
     let head = substring(text, 1, Some(start - 1))?;
     let tail = substring(text, after, None)?;
     Ok([head, with, tail].concat())

@@ -2,8 +2,8 @@
 
 use storage::{Array, Datum};
 
-use crate::functions::CallContext;
-use crate::functions::call::argument;
+use crate::CallContext;
+use crate::call::argument;
 use crate::types::{self, Type, array, oid};
 use crate::{SqlError, SqlResult, SqlState};
 

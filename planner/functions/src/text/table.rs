@@ -4,20 +4,20 @@ use super::{
     bytea, capitals, cast_of, char_to_text, character, character_count, concatenate, encode, fit, format, left, like,
     normal, overlay, pad, position, repeat, replace, right, split, substring, text_of, translate, trim,
 };
+use crate::CallContext;
+use crate::Function;
 use crate::SqlError;
-use crate::functions::CallContext;
-use crate::functions::Function;
-use crate::functions::call::{binary, binary_with, quaternary, ternary, ternary_with, unary, unary_with};
-use crate::functions::define::{scalar, set};
-use crate::functions::value::{Oid, Padded};
+use crate::call::{binary, binary_with, quaternary, ternary, ternary_with, unary, unary_with};
+use crate::define::{scalar, set};
 use crate::types::character::{fit_bpchar, fit_name, fit_varchar, parse_char};
 use crate::types::oid::*;
+use crate::value::{Oid, Padded};
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use std::sync::Arc;
 use storage::{Array, Datum};
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(1258, "textcat", &[TEXT, TEXT], TEXT, |_, a| binary(concatenate, a)),
     scalar(2003, "textanycat", &[TEXT, ANYNONARRAY], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &str, y: &Datum| Ok::<_, SqlError>(concatenate(x, &cast_of(c, 1, y)?)), c, a)).stable(),
     scalar(2004, "anytextcat", &[ANYNONARRAY, TEXT], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &Datum, y: &str| Ok::<_, SqlError>(concatenate(&cast_of(c, 0, x)?, y)), c, a)).stable(),

@@ -1,13 +1,13 @@
 //! The binary output functions, one for each type.
 
 use super::send;
-use crate::functions::Function;
-use crate::functions::call::unary_with;
-use crate::functions::define::scalar;
+use crate::Function;
+use crate::call::unary_with;
+use crate::define::scalar;
 use crate::types::oid::*;
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(324, "json_send", &[JSON], BYTEA, |c, a| unary_with(send, c, a)),
     scalar(2401, "array_send", &[ANYARRAY], BYTEA, |c, a| unary_with(send, c, a)).stable(),
     scalar(2403, "record_send", &[RECORD], BYTEA, |c, a| unary_with(send, c, a)).stable(),

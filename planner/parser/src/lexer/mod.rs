@@ -17,7 +17,7 @@ use crate::{SqlError, SqlResult, SqlState};
 pub const NAME_BYTES_MAX: usize = 63;
 
 /// A token, and where it stands in the text.
-pub(crate) struct Lexeme {
+pub struct Lexeme {
     /// The token; its span is counted in lines and columns from the start of the whole text.
     pub token: TokenWithSpan,
     /// First byte.
@@ -27,7 +27,7 @@ pub(crate) struct Lexeme {
 }
 
 /// Splits a text into tokens without white space and comments.
-pub(crate) fn tokenize(sql: &str) -> SqlResult<Vec<Lexeme>> {
+pub fn tokenize(sql: &str) -> SqlResult<Vec<Lexeme>> {
     match read(sql) {
         (lexemes, None) => Ok(lexemes),
         (_, Some(error)) => Err(error),
@@ -55,7 +55,7 @@ pub(super) fn read(sql: &str) -> (Vec<Lexeme>, Option<SqlError>) {
 }
 
 /// Whether a byte may be part of an operator.
-pub(crate) fn is_operator(byte: u8) -> bool {
+pub fn is_operator(byte: u8) -> bool {
     matches!(
         byte,
         b'+' | b'-'
@@ -78,7 +78,7 @@ pub(crate) fn is_operator(byte: u8) -> bool {
 }
 
 /// Whether a byte may start a name.
-pub(crate) fn is_name_start(byte: u8) -> bool {
+pub fn is_name_start(byte: u8) -> bool {
     byte.is_ascii_alphabetic() || byte == b'_' || byte >= 0x80
 }
 

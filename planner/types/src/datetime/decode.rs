@@ -7,9 +7,9 @@ use super::number::{
 };
 use super::scan::{Field, FieldKind, scan};
 use super::token::{self, Unit, Word, mask};
-use crate::types::calendar::{self, Fields, MICROS_PER_DAY, MICROS_PER_SECOND};
-use crate::types::style::Style;
-use crate::types::zone::{Zone, ZoneName};
+use crate::calendar::{self, Fields, MICROS_PER_DAY, MICROS_PER_SECOND};
+use crate::style::Style;
+use crate::zone::{Zone, ZoneName};
 
 /// Start of the transaction, in microseconds since 2000 UTC: what `now` and `today` mean.
 #[derive(Clone, Copy, Debug)]
@@ -399,7 +399,7 @@ impl<'a> Decoder<'a> {
     fn word_field(&mut self, fields: &[Field], index: usize) -> Result<Option<u32>, Fault> {
         let text = &fields[index].text;
         // Abbreviations of zones take precedence over the words of dates.
-        match crate::types::abbreviation::lookup(text) {
+        match crate::abbreviation::lookup(text) {
             Some(ZoneName::Abbreviation(west, is_dst)) => {
                 self.zone = ZoneSpec::Offset(west);
                 return Ok(Some(if is_dst {

@@ -3,8 +3,8 @@
 use storage::Interval;
 
 use super::token::mask;
-use crate::types::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE};
-use crate::types::modifier::SECONDS_PRECISION_MAX;
+use crate::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE};
+use crate::modifier::SECONDS_PRECISION_MAX;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// All fields.

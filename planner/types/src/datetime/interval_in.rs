@@ -7,8 +7,8 @@ use super::interval::FULL_RANGE;
 use super::number::{decode_time_parts, integer, small_integer};
 use super::scan::{Field, FieldKind, scan};
 use super::token::{IntervalWord, Unit, interval_word, mask};
-use crate::types::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
-use crate::types::style::{IntervalFormat, Style};
+use crate::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use crate::style::{IntervalFormat, Style};
 
 /// Reads an interval; `range` says what a bare number is.
 pub fn parse(text: &str, style: &Style, range: u32) -> Result<Interval, Fault> {

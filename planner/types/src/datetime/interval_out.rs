@@ -5,8 +5,8 @@ use std::fmt::Write;
 use storage::Interval;
 
 use super::print::{write_fraction, write_seconds};
-use crate::types::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
-use crate::types::style::IntervalFormat;
+use crate::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use crate::style::IntervalFormat;
 
 /// An interval split into its fields; all of one part have the same sign.
 struct Parts {

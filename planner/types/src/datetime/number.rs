@@ -2,9 +2,9 @@
 
 use super::Fault;
 use super::token::{self, Word, mask};
-use crate::types::calendar::{self, Fields, days_in_month};
-use crate::types::style::DateOrder;
-use crate::types::zone::DISPLACEMENT_HOURS_MAX;
+use crate::calendar::{self, Fields, days_in_month};
+use crate::style::DateOrder;
+use crate::zone::DISPLACEMENT_HOURS_MAX;
 
 /// What is being put together.
 #[derive(Clone, Debug, Default)]

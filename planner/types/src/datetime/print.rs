@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use crate::types::calendar::{self, Fields};
-use crate::types::style::{DateFormat, DateOrder, Style};
-use crate::types::zone::write_offset;
+use crate::calendar::{self, Fields};
+use crate::style::{DateFormat, DateOrder, Style};
+use crate::zone::write_offset;
 
 /// Abbreviated names of months.
 pub const MONTHS: [&str; 12] = [

@@ -2,7 +2,7 @@
 
 use super::Fault;
 use super::token;
-use crate::types::number::is_space;
+use crate::number::is_space;
 
 /// What a field looks like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

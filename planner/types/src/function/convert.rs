@@ -2,10 +2,10 @@
 
 use storage::Datum;
 
+use super::Body;
 use super::{CallContext, CallTypes, Function, cast, equality};
-use crate::eval::SessionView;
-use crate::functions::Body;
-use crate::{SqlResult, Type, types};
+use crate::SessionFacts;
+use crate::{SqlResult, Type};
 
 /// The equality of two column types: that of the type both implicitly become.
 pub fn equality_between(left: Type, right: Type) -> Option<&'static Function> {
@@ -27,7 +27,7 @@ pub fn equality_between(left: Type, right: Type) -> Option<&'static Function> {
 ///
 /// # Errors
 /// What the cast raises.
-pub fn convert(value: &Datum, from: Type, to: Type, session: &dyn SessionView) -> SqlResult<Datum> {
+pub fn convert(value: &Datum, from: Type, to: Type, session: &dyn SessionFacts) -> SqlResult<Datum> {
     if from.oid == to.oid || value.is_null() {
         return Ok(value.clone());
     }
@@ -48,6 +48,6 @@ pub fn convert(value: &Datum, from: Type, to: Type, session: &dyn SessionView) -
         }
     }
     let mut text = String::new();
-    types::output(from, value, session, &mut text)?;
-    types::input(to, &text, session)
+    crate::output(from, value, session, &mut text)?;
+    crate::input(to, &text, session)
 }

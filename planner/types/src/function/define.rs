@@ -84,37 +84,37 @@ pub const fn window(oid: u32, name: &'static str, args: &'static [u32], returns:
 
 impl Function {
     /// Depends on settings or the transaction.
-    pub(super) const fn stable(mut self) -> Self {
+    pub const fn stable(mut self) -> Self {
         self.volatility = Volatility::Stable;
         self
     }
 
     /// May differ from call to call.
-    pub(super) const fn volatile(mut self) -> Self {
+    pub const fn volatile(mut self) -> Self {
         self.volatility = Volatility::Volatile;
         self
     }
 
     /// Sees NULL arguments.
-    pub(super) const fn lenient(mut self) -> Self {
+    pub const fn lenient(mut self) -> Self {
         self.strict = false;
         self
     }
 
     /// The last argument repeats.
-    pub(super) const fn variadic(mut self) -> Self {
+    pub const fn variadic(mut self) -> Self {
         self.variadic = true;
         self
     }
 
     /// Trailing arguments may be left out.
-    pub(super) const fn defaults(mut self, defaults: &'static [&'static str]) -> Self {
+    pub const fn defaults(mut self, defaults: &'static [&'static str]) -> Self {
         self.defaults = defaults;
         self
     }
 
     /// Rows have these columns.
-    pub(super) const fn columns(mut self, columns: &'static [(&'static str, u32)]) -> Self {
+    pub const fn columns(mut self, columns: &'static [(&'static str, u32)]) -> Self {
         self.columns = columns;
         self
     }

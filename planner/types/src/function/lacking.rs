@@ -4,7 +4,7 @@
 use crate::SqlError;
 
 /// What it belongs to, its types, and its functions.
-const LACKING: [(&str, &str, &str); 8] = [
+pub const LACKING: [(&str, &str, &str); 8] = [
     (
         "Range types",
         "int4range int8range numrange tsrange tstzrange daterange \
@@ -58,32 +58,13 @@ fn refuse(what: &str, belongs_to: &str) -> SqlError {
 }
 
 /// 0A000 for a type of PostgreSQL's that Cambium lacks.
-pub(crate) fn of_type(name: &str) -> Option<SqlError> {
+pub fn of_type(name: &str) -> Option<SqlError> {
     let found = LACKING.iter().find(|(_, types, _)| among(types, name))?;
     Some(refuse(&format!("type {name}"), found.0))
 }
 
 /// 0A000 for a function of PostgreSQL's that Cambium lacks.
-pub(crate) fn of_function(name: &str) -> Option<SqlError> {
+pub fn of_function(name: &str) -> Option<SqlError> {
     let found = LACKING.iter().find(|(_, _, functions)| among(functions, name))?;
     Some(refuse(&format!("function {name}"), found.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::LACKING;
-    use crate::functions::by_name;
-    use crate::types::lookup_name;
-
-    #[test]
-    fn what_is_there_is_not_said_to_be_missing() {
-        for (_, types, functions) in LACKING {
-            for name in types.split_ascii_whitespace() {
-                assert!(lookup_name(name).is_none(), "type {name}");
-            }
-            for name in functions.split_ascii_whitespace() {
-                assert!(by_name(name).is_empty(), "function {name}");
-            }
-        }
-    }
 }

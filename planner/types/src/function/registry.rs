@@ -1,16 +1,32 @@
 //! Registry: the lookups the binder and the catalogs make over the static tables.
 
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
-use super::cast::{self, Cast};
-use super::operator::{self, Operator};
-use super::{FAMILIES, Function, Volatility, system};
-use crate::types::{element_of, oid};
+use super::{Cast, Function, Operator, Volatility};
+use crate::SqlResult;
+use crate::{element_of, oid};
 
 type Map<K, V> = HashMap<K, V, ahash::RandomState>;
 
+/// The tables of everything that is built in.
+pub struct Builtins {
+    /// Functions, by family.
+    pub functions: &'static [&'static [Function]],
+    /// Those of them that read the session or the catalog.
+    pub system_functions: &'static [Function],
+    /// Operators, by family.
+    pub operators: &'static [&'static [Operator]],
+    /// The casts that `pg_cast` lists.
+    pub casts: &'static [Cast],
+    /// The casts that it does not list.
+    pub unlisted_casts: &'static [Cast],
+    /// Parses an SQL/JSON path and prints it in its normal form.
+    pub canonical_jsonpath: fn(&str) -> SqlResult<String>,
+}
+
 struct Registry {
+    builtins: &'static Builtins,
     functions: Vec<&'static Function>,
     by_name: Map<&'static str, Vec<&'static Function>>,
     by_oid: Map<u32, &'static Function>,
@@ -22,18 +38,39 @@ struct Registry {
     orders: Map<u32, (&'static Function, &'static Function)>,
 }
 
-static REGISTRY: LazyLock<Registry> = LazyLock::new(Registry::build);
+static REGISTRY: OnceLock<Registry> = OnceLock::new();
+
+/// Makes the built-in functions known to this process. Must precede any lookup; later calls do nothing.
+pub fn install(builtins: &'static Builtins) {
+    REGISTRY.get_or_init(|| Registry::build(builtins));
+}
+
+fn registry() -> &'static Registry {
+    REGISTRY
+        .get()
+        .expect("planner_functions::install is called before functions are looked up")
+}
+
+/// The normal form of an SQL/JSON path.
+///
+/// # Errors
+/// 42601, 22P02 or 2201B for text that is not a path.
+pub fn canonical_jsonpath(text: &str) -> SqlResult<String> {
+    (registry().builtins.canonical_jsonpath)(text)
+}
 
 impl Registry {
-    fn build() -> Self {
+    fn build(builtins: &'static Builtins) -> Self {
         let mut registry = Registry {
-            functions: FAMILIES.iter().flat_map(|family| family.iter()).collect(),
+            builtins,
+            functions: builtins.functions.iter().flat_map(|family| family.iter()).collect(),
             by_name: Map::default(),
             by_oid: Map::default(),
-            operators: operator::TABLES.iter().flat_map(|table| table.iter()).collect(),
+            operators: builtins.operators.iter().flat_map(|table| table.iter()).collect(),
             operators_by_name: Map::default(),
             operators_by_oid: Map::default(),
-            casts: cast::CASTS
+            casts: builtins
+                .casts
                 .iter()
                 .map(|cast| ((cast.source, cast.target), cast))
                 .collect(),
@@ -81,42 +118,46 @@ impl Registry {
 
 /// Every function.
 pub fn all() -> &'static [&'static Function] {
-    &REGISTRY.functions
+    &registry().functions
 }
 
 /// Every operator.
 pub fn all_operators() -> &'static [&'static Operator] {
-    &REGISTRY.operators
+    &registry().operators
 }
 
 /// Every cast.
 pub fn all_casts() -> &'static [Cast] {
-    cast::CASTS
+    registry().builtins.casts
 }
 
 /// Functions of a name, in any argument types.
 pub fn by_name(name: &str) -> &'static [&'static Function] {
-    REGISTRY.by_name.get(name).map_or(&[], Vec::as_slice)
+    registry().by_name.get(name).map_or(&[], Vec::as_slice)
 }
 
 /// The function of an OID.
 pub fn by_oid(oid: u32) -> Option<&'static Function> {
-    REGISTRY.by_oid.get(&oid).copied()
+    registry().by_oid.get(&oid).copied()
 }
 
 /// Whether a function gives the same on every node: it depends on nothing but its arguments, the settings of formats, and
 /// when the transaction began.
-pub(crate) fn is_portable(function: &'static Function) -> bool {
+pub fn is_portable(function: &'static Function) -> bool {
     // Not what users defined, nor the checks of domains.
     let is_built_in = by_oid(function.oid).is_some();
     // Those look at the session and at the catalogs.
-    let is_of_system = system::FUNCTIONS.iter().any(|known| known.oid == function.oid);
+    let is_of_system = registry()
+        .builtins
+        .system_functions
+        .iter()
+        .any(|known| known.oid == function.oid);
     is_built_in && !is_of_system && function.volatility != Volatility::Volatile
 }
 
 /// Operators of a symbol, prefix ones (`left` is 0) included.
 pub fn operators(name: &str) -> &'static [&'static Operator] {
-    REGISTRY.operators_by_name.get(name).map_or(&[], Vec::as_slice)
+    registry().operators_by_name.get(name).map_or(&[], Vec::as_slice)
 }
 
 /// Prefix operators of a symbol.
@@ -126,14 +167,16 @@ pub fn prefix_operators(name: &str) -> impl Iterator<Item = &'static Operator> {
 
 /// The operator of an OID.
 pub fn operator_by_oid(oid: u32) -> Option<&'static Operator> {
-    REGISTRY.operators_by_oid.get(&oid).copied()
+    registry().operators_by_oid.get(&oid).copied()
 }
 
 /// The cast from a type to another, as `pg_cast` has it; conversions by text and of arrays are the binder's.
 pub fn cast(source: u32, target: u32) -> Option<&'static Cast> {
     // The vectors of the catalogs are arrays by another name; pg_cast does not list these two, as in PostgreSQL.
-    REGISTRY.casts.get(&(source, target)).copied().or_else(|| {
-        cast::VECTOR_CASTS
+    registry().casts.get(&(source, target)).copied().or_else(|| {
+        registry()
+            .builtins
+            .unlisted_casts
             .iter()
             .find(|cast| cast.source == source && cast.target == target)
     })
@@ -155,8 +198,8 @@ fn order_type(type_oid: u32) -> u32 {
         oid::UNKNOWN | oid::CSTRING => oid::TEXT,
         oid::INT2VECTOR => oid::ANYARRAY,
         // A table's row type orders as an anonymous record.
-        other if crate::types::is_row(other) => oid::RECORD,
-        other if crate::types::user::is_enum(other) => oid::ANYENUM,
+        other if crate::is_row(other) => oid::RECORD,
+        other if crate::user::is_enum(other) => oid::ANYENUM,
         other if element_of(other).is_some() && other != oid::OIDVECTOR => oid::ANYARRAY,
         other => other,
     }
@@ -165,7 +208,7 @@ fn order_type(type_oid: u32) -> u32 {
 /// Equality of a type: its default btree or hash operator. `None` for types without one (json, point).
 pub fn equality(type_oid: u32) -> Option<&'static Function> {
     let order = order_type(type_oid);
-    if let Some((equal, _)) = REGISTRY.orders.get(&order) {
+    if let Some((equal, _)) = registry().orders.get(&order) {
         return Some(equal);
     }
     let equal = operators("=")
@@ -176,7 +219,7 @@ pub fn equality(type_oid: u32) -> Option<&'static Function> {
 
 /// Less-than of a type's default btree order. `None` for types without one.
 pub fn less(type_oid: u32) -> Option<&'static Function> {
-    REGISTRY.orders.get(&order_type(type_oid)).map(|(_, less)| *less)
+    registry().orders.get(&order_type(type_oid)).map(|(_, less)| *less)
 }
 
 /// Text and binary functions of array types: arrays are read and written by the types' own code, but tools compare

@@ -29,7 +29,7 @@ pub fn apply_all<'a>(row: &mut Row, operations: impl IntoIterator<Item = &'a Pat
 ///
 /// # Errors
 /// As [`apply_all`].
-pub(crate) fn take_parts<'a>(
+pub fn take_parts<'a>(
     row: &mut Row,
     operations: impl IntoIterator<Item = &'a PathOp>,
     parts: &Parts,

@@ -22,13 +22,13 @@ mod parts;
 
 use std::sync::Arc;
 
-pub(crate) use apply::take_parts;
+pub use apply::take_parts;
 pub use apply::{apply, apply_all};
 pub(crate) use codec::decode_operations_where;
 pub use codec::{decode_operations, encode_operations, read_path, write_path};
 pub use overlap::overlaps;
 pub use parts::Parts;
-pub(crate) use parts::{Part, StepRef};
+pub use parts::{Part, StepRef};
 
 use crate::{Datum, Jsonb, Numeric};
 
@@ -219,4 +219,6 @@ impl PathOp {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod strategies;
+#[cfg(test)]
+mod tests;

@@ -25,7 +25,7 @@ pub struct Parts {
 
 /// What is wanted of one value.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Part {
+pub struct Part {
     pub(crate) is_whole: bool,
     /// If the value turns out to be an array it is wanted whole.
     pub(crate) is_whole_array: bool,
@@ -72,7 +72,7 @@ impl Parts {
     }
 
     /// What is wanted of a column.
-    pub(crate) fn of_column(&self, column: u16) -> &Part {
+    pub fn of_column(&self, column: u16) -> &Part {
         static SHAPE: Part = Part {
             is_whole: false,
             is_whole_array: false,
@@ -129,7 +129,7 @@ impl Part {
 
     /// Whether an operation at these steps could make a difference to what is wanted; `true` where that is not certain.
     /// The document must be one before and after it (an operation on the whole column always makes a difference).
-    pub(crate) fn may_meet<'s>(&self, mut steps: impl Iterator<Item = StepRef<'s>>, creates_parents: bool) -> bool {
+    pub fn may_meet<'s>(&self, mut steps: impl Iterator<Item = StepRef<'s>>, creates_parents: bool) -> bool {
         let mut part = self;
         let mut depth = 0;
         let mut is_in_array = false;
@@ -158,7 +158,8 @@ impl Part {
 
 /// A step where it stands in an encoded operation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum StepRef<'a> {
+#[allow(missing_docs, reason = "as in `Step`")]
+pub enum StepRef<'a> {
     Member(&'a str),
     Element(u32),
 }

@@ -11,7 +11,7 @@ use test_each_file::test_each_path;
 use super::*;
 use crate::{Jsonb, Step};
 
-test_each_path! { in "storage/src/testscripts/shape" as golden => run }
+test_each_path! { in "storage/value/src/testscripts/shape" as golden => run }
 
 fn run(path: &std::path::Path) {
     goldenscript::run(&mut Script::default(), path).unwrap();

@@ -126,7 +126,7 @@ impl StoredVersion {
     ///
     /// # Errors
     /// [`StorageError::Corrupted`]
-    pub(crate) fn open_row(bytes: &Bytes) -> StorageResult<Option<RowView>> {
+    pub fn open_row(bytes: &Bytes) -> StorageResult<Option<RowView>> {
         match split(bytes, false)? {
             (Some(KIND_FULL), payload) => RowView::open(bytes.slice_ref(payload)).map(Some),
             (Some(KIND_TOMBSTONE), _) => Ok(None),
@@ -138,7 +138,7 @@ impl StoredVersion {
     ///
     /// # Errors
     /// [`StorageError::Corrupted`]
-    pub(crate) fn open_slice(bytes: &[u8]) -> StorageResult<Option<RowSlice<'_>>> {
+    pub fn open_slice(bytes: &[u8]) -> StorageResult<Option<RowSlice<'_>>> {
         match split(bytes, true)? {
             (Some(KIND_FULL), payload) => RowSlice::open(payload).map(Some),
             (Some(KIND_TOMBSTONE), _) => Ok(None),
@@ -150,7 +150,7 @@ impl StoredVersion {
     ///
     /// # Errors
     /// [`StorageError::Corrupted`]
-    pub(crate) fn open_delta(
+    pub fn open_delta(
         bytes: &Bytes,
         is_wanted: &dyn Fn(u16, &[StepRef<'_>], bool) -> bool,
         operations: &mut Vec<PathOp>,
@@ -187,7 +187,7 @@ fn seal(mut out: Vec<u8>) -> Vec<u8> {
 }
 
 /// Appends an unsigned number in LEB128.
-pub(crate) fn write_varint(out: &mut Vec<u8>, mut value: u64) {
+pub fn write_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -196,7 +196,7 @@ pub(crate) fn write_varint(out: &mut Vec<u8>, mut value: u64) {
 }
 
 /// Reads an unsigned LEB128 number; returns the rest.
-pub(crate) fn read_varint(input: &[u8]) -> Option<(u64, &[u8])> {
+pub fn read_varint(input: &[u8]) -> Option<(u64, &[u8])> {
     let mut value = 0_u64;
     for (index, byte) in input.iter().enumerate().take(10) {
         value |= u64::from(byte & 0x7F).checked_shl(7 * index as u32)?;

@@ -154,7 +154,7 @@ impl RowView {
     }
 
     /// As [`Self::to_row`], but only documents share the row's bytes: nothing else of the row keeps them alive.
-    pub(crate) fn to_row_of_documents(&self) -> StorageResult<Row> {
+    pub fn to_row_of_documents(&self) -> StorageResult<Row> {
         let mut row = Vec::with_capacity(self.len());
         for index in 0..self.len() {
             let Some((tag, range)) = self.layout.value(&self.bytes, index)? else {

@@ -77,13 +77,13 @@ impl Anchor {
     }
 
     /// Transactions whose decision is proposed and not applied.
-    pub(crate) fn deciding(&self) -> impl Iterator<Item = TxnId> + '_ {
+    pub fn deciding(&self) -> impl Iterator<Item = TxnId> + '_ {
         self.proposed.keys().copied()
     }
 
     /// A decision could not be proposed, and somebody else may lead by now: nothing is known that was not known before. What
     /// was marked stays marked.
-    pub(crate) fn on_refused(&mut self, attempt: Attempt, parties: Parties, now_ms: u64) {
+    pub fn on_refused(&mut self, attempt: Attempt, parties: Parties, now_ms: u64) {
         let refused = self.proposed.remove(&attempt.txn);
         if refused.is_some_and(|refused| refused.is_marked) {
             let until_ms = now_ms + MARK_KEPT_MS;

@@ -68,7 +68,7 @@ impl Participant {
     }
 
     /// Transactions whose vote is proposed and not applied.
-    pub(crate) fn voting(&self) -> impl Iterator<Item = TxnId> + '_ {
+    pub fn voting(&self) -> impl Iterator<Item = TxnId> + '_ {
         let is_voting = |(_, waiting): &(&TxnId, &Waiting)| waiting.phase == Phase::Voting;
         self.waiting.iter().filter(is_voting).map(|(&txn, _)| txn)
     }

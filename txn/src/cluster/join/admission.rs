@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{NetworkError, Security};
 use crate::cluster::NodeDescription;
-use crate::command::{decode, encode};
+use crate::replica::command::{decode, encode};
 use crate::{Node, TxnError};
 
 /// Pause before a node that did not answer is asked again.

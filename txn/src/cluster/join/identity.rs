@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use storage::Engine;
 
 use crate::TxnError;
-use crate::command::{decode, encode};
+use crate::replica::command::{decode, encode};
+use crate::replica::from_consensus;
 
 /// Key in local metadata.
 const IDENTITY: &[u8] = b"identity";
@@ -36,7 +37,7 @@ impl Identity {
             return decode(&bytes);
         }
         // Directories of earlier versions know their number only.
-        let number = Groups::recorded_node(engine)?;
+        let number = Groups::recorded_node(engine).map_err(from_consensus)?;
         let identity = Identity {
             uuid: ClusterId::random().0,
             place: number.map(|node| Place {

@@ -37,6 +37,7 @@ use tokio::sync::watch;
 
 use crate::cluster::{NodeAddresses, NodeDescription, NodeRecord};
 use crate::node::ClusterConfig;
+use crate::replica::from_consensus;
 use crate::{Node, NodeConfig, TxnError};
 use admission::Application;
 use identity::{Identity, Place};
@@ -149,7 +150,7 @@ async fn open_and_join(
     network: NetworkConfig,
 ) -> Result<(Arc<Node>, Option<Network>), NetworkError> {
     let engine = Node::open_engine(&config)?;
-    let directory = Directory::load(engine.clone()).map_err(TxnError::from)?;
+    let directory = Directory::load(engine.clone()).map_err(from_consensus)?;
     let mut identity = Identity::load(&engine)?;
     let description = NodeDescription {
         uuid: identity.uuid,

@@ -27,8 +27,8 @@ use storage::engine::Engine;
 use storage::version::Version;
 use storage::{Action, Datum, Path, PathOp, Row, StorageError};
 
-use crate::command::TransactionId;
-use crate::placement::{Placement, ShardId};
+use crate::replica::command::TransactionId;
+use crate::routing::placement::{Placement, ShardId};
 use crate::{IndexId, Key, RowWrite, TableId, TxnError};
 use merge::Merge;
 use spill::{Spill, Spilled, Writes, prefix_end};

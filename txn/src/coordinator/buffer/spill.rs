@@ -18,7 +18,7 @@ use storage::mvcc;
 use storage::version::Version;
 
 use super::{Buffered, EntryKey, Stored};
-use crate::command::TransactionId;
+use crate::replica::command::TransactionId;
 use crate::{Key, TableId, TxnError};
 
 /// Bytes written to the scratch family at once, and read from it at once.

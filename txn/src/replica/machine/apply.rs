@@ -16,17 +16,17 @@ use storage::shape::Changes;
 use super::records::{self, Record};
 use super::staged;
 use crate::TxnError;
-use crate::command::{
+use crate::commit::record::{Known, OnDecide, OnFinish, OnPrepare};
+use crate::commit::{Attempt, Logged, Parties};
+use crate::replica::command::{
     Body, Decision, DecisionRecord, Divided, Outcome, PreparedRecord, SplitStep, Step, TableVersions, Timestamp,
     TransactionId, Write, Writes, encode,
 };
-use crate::commit::record::{Known, OnDecide, OnFinish, OnPrepare};
-use crate::commit::{Attempt, Logged, Parties};
-use crate::division::DATA;
-use crate::oracle::COUNTER_BITS;
-use crate::placement::{META, ShardId};
-use crate::shard::Facts;
-use crate::shard_map::ShardMap;
+use crate::replica::shard::Facts;
+use crate::routing::division::DATA;
+use crate::routing::placement::{META, ShardId};
+use crate::routing::shard_map::ShardMap;
+use crate::timestamp::oracle::COUNTER_BITS;
 
 /// The order of writes is looked at in commits of so many, where it is (debug builds): larger ones take long enough.
 const CHECKED_MAX: usize = 100;

@@ -10,7 +10,7 @@
 //!  D1  What the halves are follows from the family before the Cut and from its command (DESIGN C1), whether all of it was
 //!      copied before, or some, or nothing (after a crash, say).
 //!  D2  The halves are current, durably, before the batch of the Cut is written: a replica that has applied it has them. They
-//!      run only when that batch is durable too ([`crate::births`]), so that no replay makes them a second time.
+//!      run only when that batch is durable too ([`crate::replica::births`]), so that no replay makes them a second time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use storage::mvcc;
 
 use super::records::{self, Record};
 use crate::IndexId;
-use crate::division::{DATA, Division, IndexPlace};
+use crate::routing::division::{DATA, Division, IndexPlace};
 
 /// Bytes of keys and values of one file.
 const FILE_BYTES_MAX: u64 = 64 << 20;

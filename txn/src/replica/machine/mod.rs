@@ -37,11 +37,11 @@ use storage::engine::{Batch, Engine, Family};
 use tokio::sync::{mpsc, watch};
 
 use crate::TxnError;
-use crate::births::Birth;
 use crate::cluster::records::ShardsRecord;
-use crate::command::{Body, Command, Divided, Epoch, Outcome, encode};
-use crate::placement::{META, Placement, ShardId};
-use crate::shard::{Facts, Shard};
+use crate::replica::births::Birth;
+use crate::replica::command::{Body, Command, Divided, Epoch, Outcome, encode};
+use crate::replica::shard::{Facts, Shard};
+use crate::routing::placement::{META, Placement, ShardId};
 use apply::{Apply, Remembered};
 use records::{Position, Record};
 

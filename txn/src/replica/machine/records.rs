@@ -6,7 +6,9 @@ use bytes::Bytes;
 use storage::engine::{Cursor, View};
 
 use crate::TxnError;
-use crate::command::{Epoch, Timestamp, TransactionId, decode};
+use crate::replica::command::{Timestamp, TransactionId, decode};
+
+pub(crate) use txn_core::Position;
 
 /// First byte of every record's key. Below rows and entries: a read of a row places its cursor at or behind the row in every
 /// file, and must not land on the megabytes of a prepared transaction that happens to follow there.
@@ -136,22 +138,6 @@ pub(crate) fn clear(id: u32, timestamp: Timestamp) -> [u8; 14] {
     key
 }
 
-/// Epoch and sequence of the last applied command.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-pub struct Position {
-    /// Of the leader that proposed it.
-    pub epoch: Epoch,
-    /// Its number in the epoch.
-    pub sequence: u64,
-}
-
-impl Position {
-    /// Whether a command may follow (DESIGN T4).
-    pub fn is_followed_by(&self, epoch: Epoch, sequence: u64) -> bool {
-        (epoch == self.epoch && sequence == self.sequence + 1) || (epoch > self.epoch && sequence == 1)
-    }
-}
-
 /// A number kept as a record, 0 if it is not there.
 pub(crate) fn number(view: &View, record: Record) -> Result<u64, TxnError> {
     Ok(number_at(view, &single(record))?.unwrap_or(0))
@@ -205,29 +191,5 @@ pub(crate) fn transaction(rest: &[u8]) -> Result<TransactionId, TxnError> {
         Err(_) => Err(TxnError::Corrupted(
             "a transaction record's key has the wrong length".into(),
         )),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_command_follows_without_a_gap_or_begins_a_newer_epoch() {
-        let epoch = |term, generation| Epoch { term, generation };
-        let position = Position {
-            epoch: epoch(3, 1),
-            sequence: 7,
-        };
-        assert!(position.is_followed_by(epoch(3, 1), 8));
-        assert!(position.is_followed_by(epoch(3, 2), 1));
-        assert!(position.is_followed_by(epoch(4, 0), 1));
-        assert!(!position.is_followed_by(epoch(3, 1), 9), "a gap");
-        assert!(!position.is_followed_by(epoch(3, 1), 7), "a repetition");
-        assert!(!position.is_followed_by(epoch(3, 0), 1), "an older epoch");
-        assert!(
-            !position.is_followed_by(epoch(4, 0), 2),
-            "the first of the new epoch was lost"
-        );
     }
 }

@@ -19,8 +19,8 @@ use storage::mvcc;
 
 use super::records::{self, Record};
 use crate::TxnError;
-use crate::command::{Staged, Timestamp, TransactionId, Write, encode};
-use crate::shard::Facts;
+use crate::replica::command::{Staged, Timestamp, TransactionId, Write, encode};
+use crate::replica::shard::Facts;
 
 /// A part as it is kept.
 #[derive(Serialize, Deserialize)]

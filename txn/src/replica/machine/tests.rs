@@ -11,13 +11,13 @@ use storage::{Datum, PathOp, mvcc};
 
 use super::{APPLIED, Machine, OUT_OF_ORDER, Outlet};
 use crate::IndexPlace;
-use crate::command::{Body, Command, Decision, Epoch, SplitStep, Staged, Step, Write, Writes, encode};
 use crate::commit::{Attempt, Logged, Parties};
-use crate::division::Division;
 use crate::locks::{Incarnation, TxnId};
-use crate::oracle::clock_ms;
-use crate::placement::Placement;
-use crate::shard::Facts;
+use crate::replica::command::{Body, Command, Decision, Epoch, SplitStep, Staged, Step, Write, Writes, encode};
+use crate::replica::shard::Facts;
+use crate::routing::division::Division;
+use crate::routing::placement::Placement;
+use crate::timestamp::oracle::clock_ms;
 
 const TABLE: u32 = 20000;
 const TERM: u64 = 3;
@@ -365,8 +365,8 @@ fn c8_apply_refuses_what_is_for_an_older_version_of_a_table() {
         step(logged, planned_for(version))
     };
     replica.run(log.push(vec![decide(4, 1)]));
-    let decided: crate::command::DecisionRecord =
-        crate::command::decode(&records(super::Record::Decision, 4).unwrap()).unwrap();
+    let decided: crate::replica::command::DecisionRecord =
+        crate::replica::command::decode(&records(super::Record::Decision, 4).unwrap()).unwrap();
     assert_eq!(decided.decision, Decision::Abort);
     assert!(!has_row());
 

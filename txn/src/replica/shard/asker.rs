@@ -1,8 +1,8 @@
 //! Asker: on whose behalf a shard is asked. The transaction may run on another node, so this is all a shard knows of it.
 
-use crate::command::TransactionId;
-use crate::interrupt::Interrupt;
+use crate::coordinator::interrupt::Interrupt;
 use crate::locks::Owner;
+use crate::replica::command::TransactionId;
 
 /// On whose behalf a shard is asked.
 #[derive(Clone, Copy)]

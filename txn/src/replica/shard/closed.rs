@@ -1,7 +1,7 @@
-//! Closing: the leader says up to which timestamp nothing more will be committed on its shard (see [`crate::closed`]).
+//! Closing: the leader says up to which timestamp nothing more will be committed on its shard (see [`crate::timestamp::closed`]).
 
 use super::Shard;
-use crate::command::Timestamp;
+use crate::replica::command::Timestamp;
 
 impl Shard {
     /// A timestamp, `drawn` or an older one, and an entry of the log: everything that is ever committed on this shard at the

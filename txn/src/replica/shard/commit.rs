@@ -16,10 +16,10 @@ use parking_lot::MutexGuard;
 
 use super::{Awaited, Core, Shard};
 use crate::TxnError;
-use crate::command::{Body, Epoch, Timestamp, TransactionId, Write, Writes};
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::outcome::began_ms;
+use crate::node::outcome::began_ms;
+use crate::replica::command::{Body, Epoch, Timestamp, TransactionId, Write, Writes};
+use crate::timestamp::oracle::clock_ms;
 
 /// A proposed commit: its timestamp, and when it is applied.
 pub(crate) struct Proposed {

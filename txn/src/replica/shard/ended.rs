@@ -6,8 +6,8 @@ use ahash::HashSet;
 
 use super::Shard;
 use crate::TxnError;
-use crate::command::{Epoch, TransactionId};
 use crate::locks::{AbortReason, Ticket, TxnId};
+use crate::replica::command::{Epoch, TransactionId};
 
 /// Transactions remembered at most. One that comes back later than so many others finds out at the next look at its
 /// coordinator ([`crate::remote`]).

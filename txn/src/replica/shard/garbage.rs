@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::command::Timestamp;
+use crate::replica::command::Timestamp;
 
 /// Bytes of keys remembered at most; beyond it the whole family is scanned.
 const KEYS_BYTES_MAX: usize = 8 << 20;

@@ -16,13 +16,13 @@ use super::commit::table_changed;
 use super::ended::Ended;
 use super::pending::Pending;
 use super::{Core, Shard};
-use crate::command::{Epoch, TransactionId, decode, encode};
 use crate::commit::Attempt;
-use crate::live::Live;
+use crate::coordinator::live::Live;
 use crate::locks::{
     AbortReason, Event, LockConfig, LockTable, Outcome, Owner, Refusal, Request, Ticket, TxnId, Values, Wait, WaitMode,
 };
 use crate::remote::message::LockWire;
+use crate::replica::command::{Epoch, TransactionId, decode, encode};
 use crate::{Isolation, Key, LockName, LockRequest, LockWait, Mode, TableId, TxnError};
 
 /// What a sleeper is told: positions of requests that asked for A and are covered by X, or why it waits no more.

@@ -44,14 +44,15 @@ use storage::mvcc::Clears;
 use tokio::sync::oneshot;
 
 use crate::TxnError;
-use crate::command::{Decision, Epoch, Outcome};
 use crate::commit::{Anchor, Participant, Reply};
-use crate::laps::Laps;
-use crate::live::Live;
+use crate::coordinator::laps::Laps;
+use crate::coordinator::live::Live;
 use crate::locks::{LockConfig, TxnId};
-use crate::machine::copies::Copies;
-use crate::placement::ShardId;
-use crate::timestamps::Timestamps;
+use crate::replica::command::{Decision, Epoch, Outcome};
+use crate::replica::from_consensus;
+use crate::replica::machine::copies::Copies;
+use crate::routing::placement::ShardId;
+use crate::timestamp::timestamps::Timestamps;
 use outbox::Outbox;
 use pending::Pending;
 use stored::Stored;
@@ -152,16 +153,16 @@ impl Awaited {
     /// leadership was lost meanwhile.
     pub(crate) async fn applied(self) -> Result<(), TxnError> {
         match self.proposal.await {
-            Ok(applied) if *applied.reply == *crate::machine::APPLIED => Ok(()),
+            Ok(applied) if *applied.reply == *crate::replica::machine::APPLIED => Ok(()),
             Ok(_) => {
                 self.shard.on_rejected(self.epoch, &TxnError::locks_lost());
                 Err(TxnError::locks_lost())
             }
             // It has no place in the log. If this node leads on, `close_gap` has the epoch ended; otherwise leadership is over.
-            Err(error @ ConsensusError::NotLeader { .. }) => Err(error.into()),
+            Err(error @ ConsensusError::NotLeader { .. }) => Err(from_consensus(error)),
             Err(error) => {
                 // Not refused by apply: this node leads no more, or the group has stopped.
-                let error = TxnError::from(error);
+                let error = from_consensus(error);
                 self.shard.end(&error);
                 Err(error)
             }

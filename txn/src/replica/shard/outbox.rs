@@ -18,9 +18,10 @@ use tokio::sync::oneshot;
 
 use super::{Awaited, Core, Shard};
 use crate::TxnError;
-use crate::command::{Body, Command, Epoch, TransactionId};
 use crate::commit::Reply;
 use crate::locks::TxnId;
+use crate::replica::command::{Body, Command, Epoch, TransactionId};
+use crate::replica::from_consensus;
 
 /// What a shard proposes next, and what it has proposed.
 #[derive(Default)]
@@ -245,7 +246,8 @@ impl Shard {
         // Under the mutex, so that the log has the order of the sequence.
         let proposal = self
             .group
-            .try_propose_in(core.epoch.term, command, is_promised, on_queued)?;
+            .try_propose_in(core.epoch.term, command, is_promised, on_queued)
+            .map_err(from_consensus)?;
         outbox.sequence = sequence;
         let completed = outbox.waiting.drain(..).filter_map(|item| item.completes).collect();
         let done = Done {

@@ -24,7 +24,7 @@ use smallvec::SmallVec;
 use storage::mvcc::{self, Unapplied};
 use tokio::sync::oneshot;
 
-use crate::command::{Timestamp, TransactionId, Writes};
+use crate::replica::command::{Timestamp, TransactionId, Writes};
 
 /// Writes on their way.
 #[derive(Default)]
@@ -361,7 +361,7 @@ impl Pending {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::Write;
+    use crate::replica::command::Write;
 
     fn write(key: &'static str, version: &'static str) -> Writes {
         let write = Write {
@@ -446,7 +446,7 @@ mod tests {
     fn staged_writes_stand_for_their_tables_until_they_are_applied() {
         let mut pending = Pending::default();
         let staged = Writes {
-            staged: Some(crate::command::Staged {
+            staged: Some(crate::replica::command::Staged {
                 transaction: 1,
                 started_ms: 0,
                 parts: 3,

@@ -12,8 +12,8 @@ use storage::{Path, Row};
 use super::asker::Asker;
 use super::commit::table_changed;
 use super::{Core, Shard};
-use crate::command::{Epoch, Timestamp, TransactionId};
 use crate::remote::message::Reach;
+use crate::replica::command::{Epoch, Timestamp, TransactionId};
 use crate::{IndexId, Key, TableId, TxnError};
 
 /// No transaction has this number.

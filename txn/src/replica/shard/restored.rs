@@ -11,13 +11,13 @@ use super::lock::Locks;
 use super::outbox::Outbox;
 use super::pending::Pending;
 use crate::TxnError;
-use crate::command::{DecisionRecord, Divided, Epoch, PreparedRecord, decode};
 use crate::commit::{Anchor, Participant};
-use crate::live::Live;
+use crate::coordinator::live::Live;
 use crate::locks::LockConfig;
-use crate::machine::records::{self, Record};
-use crate::oracle::clock_ms;
-use crate::placement::ShardId;
+use crate::replica::command::{DecisionRecord, Divided, Epoch, PreparedRecord, decode};
+use crate::replica::machine::records::{self, Record};
+use crate::routing::placement::ShardId;
+use crate::timestamp::oracle::clock_ms;
 
 /// Makes the guarded part of a shard at the beginning of an epoch. Everything of earlier epochs must be applied, or lost.
 pub(super) fn core(

@@ -19,13 +19,13 @@ use tokio::time::Instant;
 use super::asker::Asker;
 use super::{Awaited, Shard};
 use crate::TxnError;
-use crate::command::{Body, SplitStep, Timestamp, TransactionId};
-use crate::division::{DATA, Division};
-use crate::housekeeping::safe_point;
 use crate::node::NodeInner;
-use crate::oracle::clock_ms;
-use crate::outcome::began_ms;
-use crate::shard_map::Split;
+use crate::node::housekeeping::safe_point;
+use crate::node::outcome::began_ms;
+use crate::replica::command::{Body, SplitStep, Timestamp, TransactionId};
+use crate::routing::division::{DATA, Division};
+use crate::routing::shard_map::Split;
+use crate::timestamp::oracle::clock_ms;
 
 /// How long transactions that hold locks may go on.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(500);

@@ -12,13 +12,13 @@ use bytes::Bytes;
 use super::lock::Wakeups;
 use super::{Core, Shard};
 use crate::TxnError;
-use crate::command::{Body, Decision, Epoch, Outcome, Step, TransactionId, Writes};
 use crate::commit::record::{OnDecide, OnPrepare};
 use crate::commit::{Action, Logged, Message, Reply};
-use crate::laps::Laps;
+use crate::coordinator::laps::Laps;
 use crate::locks::TxnId;
-use crate::oracle::clock_ms;
-use crate::placement::ShardId;
+use crate::replica::command::{Body, Decision, Epoch, Outcome, Step, TransactionId, Writes};
+use crate::routing::placement::ShardId;
+use crate::timestamp::oracle::clock_ms;
 
 /// What a coordinator sends along with a message.
 #[derive(Clone, Default)]

@@ -20,7 +20,7 @@ use storage::{Row, StorageError};
 
 use super::Facts;
 use super::commit::table_changed;
-use crate::command::Timestamp;
+use crate::replica::command::Timestamp;
 use crate::{IndexId, Key, TableId, TxnError};
 
 /// The applied state of one group on this node.

@@ -10,13 +10,10 @@ use crate::bind::coerce;
 use crate::bound::shape::record_type;
 use crate::bound::{Expr, ExprKind};
 use crate::catalog::acl;
+pub use crate::functions::VARIADIC_MARK;
 use crate::functions::{self, CastContext, Function, FunctionKind};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
-
-/// Type modifier of the last argument of a call with the keyword VARIADIC to a function of VARIADIC "any", which otherwise
-/// could not tell an array that is a list of arguments from an array that is one argument.
-pub const VARIADIC_MARK: i32 = -2;
 
 /// Schema of the built-in functions.
 pub(in crate::bind) const PG_CATALOG: &str = "pg_catalog";

@@ -105,7 +105,7 @@ impl Binder<'_> {
     }
 
     /// Whether a view can be written through: not at all (why), or which of its columns can be written.
-    pub(crate) fn updatability(&mut self, view: &Arc<Relation>) -> SqlResult<Result<Vec<bool>, &'static str>> {
+    pub fn updatability(&mut self, view: &Arc<Relation>) -> SqlResult<Result<Vec<bool>, &'static str>> {
         let (layers, table, is_only) = match self.layers_of(view)? {
             Ok(found) => found,
             Err(refusal) => return Ok(Err(refusal.reason)),

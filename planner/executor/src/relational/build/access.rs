@@ -7,8 +7,8 @@ use crate::bound::{Comparison, Expr, ExprKind, Rel, Scan, SortKey};
 use crate::eval::compile::plain_comparison;
 use crate::eval::{Compiler, Layout, OuterScope, Program};
 use crate::functions::Function;
+use crate::optimizer::fold::{split_conjuncts, substitute};
 use crate::relational::access::{Access, IndexAccess};
-use crate::relational::rewrite::fold::{split_conjuncts, substitute};
 
 /// A condition `value op known` whose known side stands before the scan begins.
 pub(super) struct Condition<'e> {

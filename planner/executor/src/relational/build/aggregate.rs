@@ -9,9 +9,9 @@ use storage::Datum;
 use crate::bound::visit::aggregate_exprs;
 use crate::bound::{AggregateCall, Expr, ExprKind, OutputColumn, Rel, SortKey};
 use crate::eval::{Layout, OuterScope};
+use crate::optimizer::fold::{conjunction, split_conjuncts};
 use crate::relational::accumulate::AggregateProgram;
 use crate::relational::operators::aggregate::AggregatePlan;
-use crate::relational::rewrite::fold::{conjunction, split_conjuncts};
 use crate::{SqlResult, Type};
 
 impl Builder<'_> {

@@ -8,11 +8,11 @@ use crate::SqlResult;
 use crate::bound::{Expr, ExprKind, Members, PartitionChild, PartitionNode, Rel, RelationRef, Scan};
 use crate::catalog::IndexSource;
 use crate::eval::{EvalContext, OuterScope};
+use crate::optimizer::fold::{conjunction, split_conjuncts};
 use crate::partition::Mapping;
 use crate::relational::evaluator::SubPlans;
 use crate::relational::operators::append::{AppendPlan, Pruning, PruningChild, Test, TestKind};
 use crate::relational::operators::values::ValuesPlan;
-use crate::relational::rewrite::fold::{conjunction, split_conjuncts};
 use crate::types::oid;
 use crate::{Type, eval::Layout};
 

@@ -9,14 +9,16 @@ use parking_lot::Mutex;
 
 use super::{Builder, never_holds};
 use crate::bound::{ColumnId, Expr, JoinKind, Rel, Scan, SetKind, SortKey, Subquery, SubqueryKind, WindowCall};
+use crate::deparse::bound::Deparser;
+use crate::deparse::names::Names;
 use crate::eval::Layout;
-use crate::explain::deparse::Deparser;
-use crate::explain::names::Names;
 use crate::explain::node::{DescribedPlan, Detail, Kind, Measure, Node, Removed, Strategy, Subplan, Target, address};
+use crate::optimizer::estimate::estimate;
+use crate::optimizer::fold::split_conjuncts;
 use crate::relational::access::Access;
+use crate::relational::adaptive::AdaptivePlan;
+use crate::relational::adaptive::row_plan;
 use crate::relational::build::join::equality;
-use crate::relational::columnar::adaptive::AdaptivePlan;
-use crate::relational::columnar::lower::row_plan;
 use crate::relational::operators::append::AppendPlan;
 use crate::relational::operators::dependent_join::DependentJoinPlan;
 use crate::relational::operators::filter::FilterPlan;
@@ -28,8 +30,6 @@ use crate::relational::operators::sort::SortPlan;
 use crate::relational::operators::spool::SpoolPlan;
 use crate::relational::operators::values::ValuesPlan;
 use crate::relational::plan::Plan;
-use crate::relational::rewrite::estimate::estimate;
-use crate::relational::rewrite::fold::split_conjuncts;
 use crate::types::oid;
 
 /// What EXPLAIN notes while a plan is compiled.
@@ -456,7 +456,7 @@ fn modify_kind(plan: &dyn Plan) -> Option<Description> {
 }
 
 /// The description of a data-modifying statement; the address of its source is that in this very value.
-pub(crate) fn modify_description(modify: &crate::bound::Modify) -> Description {
+pub fn modify_description(modify: &crate::bound::Modify) -> Description {
     use crate::bound::ModifyKind;
     let target = Target {
         table: modify.table.clone(),

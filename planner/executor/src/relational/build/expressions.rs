@@ -7,13 +7,13 @@ use ahash::AHashMap;
 use super::{Builder, Needed, missing_column};
 use crate::bound::{ColumnId, Expr, FunctionCall, OutputColumn, Rel, SortKey, Subquery};
 use crate::eval::{Compiler, Layout, OuterScope, Program, SubqueryHost, SubqueryPlan};
+use crate::optimizer::inline::{for_each_rel, outer_columns};
 use crate::relational::evaluator::{SubPlan, SubPlans, next_plan_number};
 use crate::relational::operators::sort::KeyProgram;
-use crate::relational::rewrite::inline::{for_each_rel, outer_columns};
 use crate::{SqlResult, Type};
 
 /// Compiles the expressions of one operator over one layout.
-pub(crate) struct Expressions<'e, 'a> {
+pub struct Expressions<'e, 'a> {
     layout: &'e Layout,
     scope: &'e mut OuterScope,
     host: Host<'e, 'a>,

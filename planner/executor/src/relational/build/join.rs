@@ -6,11 +6,11 @@ use super::{Builder, Built, Needed};
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
 use crate::eval::compile::{is_plain_equality, plain_comparison};
 use crate::eval::{Layout, OuterScope};
+use crate::optimizer::fold::{conjunction, split_conjuncts};
 use crate::relational::operators::dependent_join::DependentJoinPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::nested_loop::NestedLoopPlan;
 use crate::relational::plan::Plan;
-use crate::relational::rewrite::fold::{conjunction, split_conjuncts};
 use crate::types::oid;
 use crate::{SqlResult, Type};
 

@@ -7,7 +7,7 @@ use crate::bind::same::{same, same_value};
 use crate::bound::{ColumnId, Expr, ExprKind, Scan};
 use crate::catalog::{Index, IndexSource};
 use crate::eval::SessionView;
-use crate::relational::rewrite::fold::{split_conjuncts, substitute};
+use crate::optimizer::fold::{split_conjuncts, substitute};
 use crate::routine::inline_expr;
 use crate::stored;
 use crate::types::oid;
@@ -129,7 +129,7 @@ fn bound(text: &str, scan: &Scan, session: &dyn SessionView) -> Option<Expr> {
     let mut expr = over.expr;
     substitute(&mut expr, &columns);
     // Conditions of the query were folded, so the keys must be as well.
-    crate::relational::rewrite::constants::fold(&mut expr, session).ok()?;
+    crate::optimizer::constants::fold(&mut expr, session).ok()?;
     Some(expr)
 }
 

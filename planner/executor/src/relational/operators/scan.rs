@@ -15,8 +15,8 @@ use crate::bound::{ColumnId, RelationRef};
 use crate::eval::{Layout, Program};
 use crate::explain::node::Measure;
 use crate::relational::access::{Access, Target};
+use crate::relational::adaptive::take_begun;
 use crate::relational::batch::Batch;
-use crate::relational::columnar::adaptive::take_begun;
 use crate::relational::conditions::ScanConditions;
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::operators::lock_rows::lock_timeout;
@@ -367,7 +367,7 @@ impl ScanPlan {
 }
 
 /// As [`ScanPlan::extend`], for a table of so many columns.
-pub(crate) fn extend(table: TableId, missing: &[Datum], key: Key, mut row: Row) -> Row {
+pub fn extend(table: TableId, missing: &[Datum], key: Key, mut row: Row) -> Row {
     let width = missing.len();
     if row.len() < width {
         row.extend_from_slice(&missing[row.len()..]);

@@ -64,7 +64,7 @@ impl Operator for SystemScanOperator {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
         let plan = self.plan.clone();
         if self.rows.is_none() {
-            let rows = self.evaluator.runtime.source.system_rows(&plan.relation).await?;
+            let rows = self.evaluator.runtime.modify.system_rows(&plan.relation).await?;
             self.rows = Some(rows.into_iter());
         }
         self.evaluator.runtime.breathe().await?;

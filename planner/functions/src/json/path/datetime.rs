@@ -7,7 +7,7 @@ use storage::{Datum, Jsonb};
 use super::evaluate::{Evaluator, Fault, Found, Outcome};
 use super::item::Item;
 use super::syntax::Step;
-use crate::functions::json::encode;
+use crate::json::encode;
 use crate::types::calendar;
 use crate::types::datetime::timestamp_to_moment;
 use crate::{SqlError, SqlState};

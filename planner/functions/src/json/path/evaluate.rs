@@ -9,7 +9,7 @@ use storage::{JsonRef, Numeric};
 
 use super::item::Item;
 use super::syntax::{Arithmetic, Condition, Expr, Head, JsonPath, Step};
-use crate::eval::SessionView;
+use crate::types::SessionFacts;
 use crate::{SqlError, SqlState};
 
 /// Why evaluation stopped.
@@ -52,7 +52,7 @@ pub(super) struct Evaluator<'a> {
     array_size: Option<usize>,
     /// Comparisons may use the session's time zone.
     pub(super) use_zone: bool,
-    pub(super) session: &'a dyn SessionView,
+    pub(super) session: &'a dyn SessionFacts,
     depth: usize,
 }
 
@@ -65,7 +65,7 @@ impl<'a> Evaluator<'a> {
         document: JsonRef<'a>,
         variables: Option<JsonRef<'a>>,
         use_zone: bool,
-        session: &'a dyn SessionView,
+        session: &'a dyn SessionFacts,
     ) -> Self {
         let root = Item::Stored(document);
         Self {

@@ -34,17 +34,17 @@ use item::Item;
 use syntax::JsonPath;
 
 use super::{built, invalid};
-use crate::functions::define::{scalar, set};
-use crate::functions::value::Argument;
-use crate::functions::{CallContext, Function};
+use crate::define::{scalar, set};
 use crate::types::oid::*;
+use crate::value::Argument;
+use crate::{CallContext, Function};
 use crate::{SqlError, SqlResult, SqlState};
 
 const ALL: &[u32] = &[JSONB, JSONPATH, JSONB, BOOL];
 const DEFAULTS: &[&str] = &["{}", "false"];
 
 #[rustfmt::skip]
-pub(in crate::functions) static FUNCTIONS: &[Function] = &[
+pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(4005, "jsonb_path_exists", ALL, BOOL, |c, a| exists(c, a, false)).defaults(DEFAULTS),
     scalar(1177, "jsonb_path_exists_tz", ALL, BOOL, |c, a| exists(c, a, true)).defaults(DEFAULTS).stable(),
     scalar(4010, "jsonb_path_exists_opr", &[JSONB, JSONPATH], BOOL, |c, a| exists(c, a, false)),

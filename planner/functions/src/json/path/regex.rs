@@ -4,7 +4,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::functions::regex::{Flags, Regex, compile};
+use crate::regex::{Flags, Regex, compile};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// A compiled pattern. Cloning shares it.

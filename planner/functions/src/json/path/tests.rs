@@ -1,6 +1,6 @@
 //! Texts, errors and results recorded from PostgreSQL 15.18.
 
-use crate::functions::json::tests::{check_recording, describe};
+use crate::json::tests::{check_recording, describe};
 
 #[test]
 fn texts_and_errors_are_as_recorded() {

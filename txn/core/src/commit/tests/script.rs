@@ -21,7 +21,7 @@ use super::world::{Packet, World};
 use crate::commit::*;
 use crate::locks::TxnId;
 
-test_each_path! { in "txn/src/testscripts/commit" as scripts => run }
+test_each_path! { in "txn/core/src/testscripts/commit" as scripts => run }
 
 fn run(path: &std::path::Path) {
     goldenscript::run(&mut Script { world: World::new(4) }, path).expect("script runs");

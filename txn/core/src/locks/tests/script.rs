@@ -28,7 +28,7 @@ use test_each_file::test_each_path;
 use crate::locks::*;
 use crate::{AddIncrement, Key, LockName, LockRequest, Mode, RowPart, TableId};
 
-test_each_path! { in "txn/src/testscripts/locks" as scripts => run }
+test_each_path! { in "txn/core/src/testscripts/locks" as scripts => run }
 
 fn run(path: &std::path::Path) {
     goldenscript::run(&mut Script::new(), path).expect("script runs");

@@ -1,0 +1,79 @@
+//! The system relations that every catalog holds. Their rows are computed by `planner-system`.
+
+use std::sync::{Arc, LazyLock};
+
+use super::system_columns::DEFINITIONS;
+use super::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, Column, INFORMATION_SCHEMA, PG_CATALOG, Relation, RelationKind};
+use crate::Type;
+use crate::types::{self, oid};
+
+/// Name of the one extension, which is always installed.
+pub const EXTENSION_NAME: &str = "cambium";
+
+/// Every system relation of this build.
+pub fn relations() -> &'static [Arc<Relation>] {
+    static RELATIONS: LazyLock<Vec<Arc<Relation>>> =
+        LazyLock::new(|| DEFINITIONS.lines().filter_map(define).map(Arc::new).collect());
+    &RELATIONS
+}
+
+fn define(line: &str) -> Option<Relation> {
+    let mut words = line.split_whitespace();
+    let (schema, name) = words.next()?.split_once('.')?;
+    let id = words.next()?.parse().ok()?;
+    let columns = words.filter_map(|word| word.split_once(':')).map(|(column, ty)| {
+        let mut column = Column::new(column.to_string(), Type::new(column_type(ty)));
+        column.not_null = column.name == "oid";
+        column
+    });
+    Some(Relation {
+        id,
+        schema: match schema {
+            "pg_catalog" => PG_CATALOG,
+            "information_schema" => INFORMATION_SCHEMA,
+            _ => CAMBIUM_SCHEMA,
+        },
+        name: name.to_string(),
+        kind: RelationKind::System,
+        owner: BOOTSTRAP_ROLE,
+        columns: columns.collect(),
+        constraints: Vec::new(),
+        indexes: Vec::new(),
+        view: None,
+        is_unpopulated: false,
+        acl: None,
+        check_option: None,
+        sequence: None,
+        comment: None,
+        on_commit: crate::catalog::OnCommit::PreserveRows,
+        family: crate::catalog::Family::default(),
+        version: 0,
+    })
+}
+
+/// A sequence as the relation of one row it can be read as.
+pub fn sequence_row(sequence: &Relation) -> Relation {
+    let column = |name: &str, ty| Column {
+        not_null: true,
+        ..Column::new(name.into(), ty)
+    };
+    Relation {
+        columns: vec![
+            column("last_value", Type::INT8),
+            column("log_cnt", Type::INT8),
+            column("is_called", Type::BOOL),
+        ],
+        ..sequence.clone()
+    }
+}
+
+/// Types this server does not have are shown as text.
+fn column_type(name: &str) -> u32 {
+    match name {
+        "pg_node_tree" => oid::PG_NODE_TREE,
+        "inet" | "anyarray" | "pg_lsn" => oid::TEXT,
+        "_aclitem" => oid::TEXT_ARRAY,
+        "xid" => oid::INT8,
+        name => types::lookup_name(name).unwrap_or(oid::TEXT),
+    }
+}

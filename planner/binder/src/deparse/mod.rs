@@ -1,0 +1,7 @@
+//! Bound expressions and catalog objects as SQL text, for EXPLAIN, the system catalogs and error messages.
+
+pub mod bound;
+pub mod expression;
+pub mod names;
+pub mod objects;
+pub mod signature;

@@ -1,0 +1,7 @@
+//! The catalog as rows of the meta group: reading, writing and locking them. The types are the binder's.
+
+mod claim;
+pub mod registry;
+
+pub use claim::{Claim, claimed};
+pub use planner_binder::catalog::*;

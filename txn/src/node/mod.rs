@@ -1,0 +1,12 @@
+//! A node: opening and closing it, recovery, distributed deadlock detection and background work.
+
+pub(crate) mod at_rest;
+pub(crate) mod detection;
+pub mod digests;
+pub(crate) mod housekeeping;
+mod instance;
+pub mod outcome;
+pub(crate) mod paths;
+pub(crate) mod recovery;
+
+pub use instance::*;
