@@ -1,121 +1,93 @@
-//! The README's tour: its blocks run as they stand, in real psql sessions.
+//! The tour: `examples/tour.sql` runs in psql outside the checkout, and prints what `docs/tour.md` says it does.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use tests::Server;
 
-/// Documents with what the tour asks for, where the real ones are not at hand.
-const STAND_IN: &str = r#"{"cca3": "CHE", "name": {"common": "Switzerland"}, "region": "Europe", "area": 41284, "borders": ["FRA"], "capital": ["Bern"], "languages": {"fra": "French", "deu": "German"}, "currencies": {"CHF": {"symbol": "Fr."}}}
-{"cca3": "FRA", "name": {"common": "France"}, "region": "Europe", "area": 551695, "borders": ["CHE"], "capital": ["Paris"], "languages": {"fra": "French"}, "currencies": {"EUR": {"symbol": "€"}}}
-"#;
+const SCRIPT: &str = include_str!("../../../examples/tour.sql");
+const PAGE: &str = include_str!("../../../docs/tour.md");
+const README: &str = include_str!("../../../README.md");
 
-/// A psql process that is fed block by block.
-struct Psql {
-    process: Child,
-    input: ChildStdin,
-    output: BufReader<ChildStdout>,
+/// Returns the code blocks of one language in a Markdown page.
+fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+    let fenced = page.split("```").skip(1).step_by(2);
+    fenced
+        .filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'))
+        .map(str::trim_end)
+        .collect()
 }
 
-impl Psql {
-    fn start(server: &Server, folder: &Path) -> Result<Psql> {
-        let mut process = Command::new("psql")
-            .args(["-X", "-A", "-t", "-h", "127.0.0.1", "-U", "cambium", "-d", "cambium"])
-            .args(["-p", &server.port().to_string()])
-            .current_dir(folder)
-            .env("PGCLIENTENCODING", "UTF8")
-            // A session that waits where the README says it does not fails, and does not hang.
-            .env("PGOPTIONS", "-c statement_timeout=30s")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .context("psql does not start")?;
-        let input = process.stdin.take().context("input is piped")?;
-        let output = BufReader::new(process.stdout.take().context("output is piped")?);
-        Ok(Psql { process, input, output })
-    }
+/// Runs psql in `folder`, and returns its output and errors in the order of printing, without trailing spaces.
+fn psql(server: &Server, folder: &Path, arguments: &[&str]) -> Result<String> {
+    let path = folder.join("transcript");
+    let transcript = File::create(&path)?;
+    let status = Command::new("psql")
+        .args(["-X", "-h", "127.0.0.1", "-U", "cambium", "-d", "cambium"])
+        .args(["-p", &server.port().to_string()])
+        .args(arguments)
+        .current_dir(folder)
+        .env("LC_ALL", "C")
+        // A guard against a hang, should the second session wait for a path that is not locked.
+        .env("PGOPTIONS", "-c statement_timeout=10min")
+        .stdout(transcript.try_clone()?)
+        .stderr(transcript)
+        .status()
+        .context("psql does not start")?;
+    let printed = fs::read_to_string(&path)?;
+    ensure!(status.success(), "psql failed:\n{printed}");
+    Ok(printed.lines().map(str::trim_end).collect::<Vec<_>>().join("\n"))
+}
 
-    /// Runs a block and returns what it printed.
-    fn run(&mut self, block: &str) -> Result<String> {
-        writeln!(self.input, "{block}\n\\echo -- end of block --")?;
-        let mut printed = String::new();
-        loop {
-            let mut line = String::new();
-            ensure!(self.output.read_line(&mut line)? > 0, "psql ended in\n{block}");
-            if line.trim_end() == "-- end of block --" {
-                return Ok(printed);
-            }
-            printed.push_str(&line);
-        }
+/// Checks that the pieces occur in `text`, in order.
+fn ensure_in_order(text: &str, pieces: &[&str]) -> Result<()> {
+    let mut rest = text;
+    for piece in pieces {
+        let missing = || format!("expected\n{piece}\nin\n{rest}");
+        rest = rest.split_once(piece).with_context(missing)?.1;
     }
-
-    /// Ends the session and returns its error messages.
-    fn finish(mut self) -> Result<String> {
-        drop(self.input);
-        let mut errors = String::new();
-        self.process
-            .stderr
-            .take()
-            .context("errors are piped")?
-            .read_to_string(&mut errors)?;
-        self.process.wait()?;
-        Ok(errors)
-    }
+    Ok(())
 }
 
 #[test]
-fn the_commands_of_the_tour_run() -> Result<()> {
-    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
-    let readme = std::fs::read_to_string(root.join("README.md"))?;
-    let blocks: Vec<(bool, &str)> = readme
-        .split("```sql")
-        .skip(1)
-        .filter_map(|rest| rest.split("```").next()?.split_once('\n'))
-        .map(|(session, block)| (session.trim() == "second", block))
-        .collect();
-    ensure!(blocks.len() >= 6, "the README has lost its tour");
+fn the_documented_statements_are_those_of_the_script() -> Result<()> {
+    for (page, count) in [(PAGE, 11), (README, 1)] {
+        let statements = blocks(page, "sql");
+        assert_eq!(statements.len(), count);
+        ensure_in_order(SCRIPT, &statements)?;
+    }
+    Ok(())
+}
 
+#[test]
+fn the_tour_prints_the_documented_results_and_survives_a_kill() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let countries = root.join("../shared/data/countries.jsonl");
-    if countries.exists() {
-        std::fs::copy(countries, directory.path().join("countries.jsonl"))?;
-    } else {
-        eprintln!("!! countries.jsonl is not there: the tour runs on two made-up documents");
-        std::fs::write(directory.path().join("countries.jsonl"), STAND_IN)?;
+    let (folder, data) = (directory.path(), directory.path().join("data"));
+    fs::write(folder.join("tour.sql"), SCRIPT)?;
+    // One shard, as `cambium start` has by default: EXPLAIN (LOCKS) prints the shard.
+    let server = Server::start_with(&data, &["--shards", "1"])?;
+    let results = blocks(PAGE, "text");
+    assert_eq!(results.len(), 9);
+    // The second run replaces the table of the first.
+    for _ in 0..2 {
+        let printed = psql(&server, folder, &["-f", "tour.sql"])?;
+        ensure_in_order(&printed, &results)?;
+        assert_eq!(printed.matches("ERROR:").count(), 2, "{printed}");
     }
-    let data = directory.path().join("data");
-    let server = Server::start(&data)?;
-    let mut first = Psql::start(&server, directory.path())?;
-    let mut second = Psql::start(&server, directory.path())?;
-    let mut printed = Vec::new();
-    for (is_second, block) in blocks {
-        let session = if is_second { &mut second } else { &mut first };
-        printed.push(session.run(block)?);
-    }
-    let errors = first.finish()?;
-    ensure!(errors.is_empty(), "the first session reports\n{errors}");
-    let errors = second.finish()?;
-    ensure!(
-        errors.lines().count() == 1 && errors.contains("canceling statement due to lock timeout"),
-        "the second session should wait for the path once, and reports\n{errors}"
-    );
-    let expected = "[\"Bern\"]|41291\n";
-    ensure!(
-        printed.last().is_some_and(|last| last.ends_with(expected)),
-        "{printed:?}"
-    );
-    ensure!(
-        printed.iter().any(|block| block.contains("country/CHE/doc/capital/0|")),
-        "pg_locks names the path: {printed:?}"
-    );
+
+    // The page's command for JSON Lines keeps quotes, commas and backslashes.
+    let line = r#"{"id": "fan-2", "site": "shed \"B\", north"}"#;
+    fs::write(folder.join("devices.jsonl"), format!("{line}\n"))?;
+    let copy = blocks(PAGE, "psql").concat();
+    psql(&server, folder, &["-c", "SET search_path = cambium_tour", "-c", &copy])?;
 
     server.kill()?;
     let server = Server::start(&data)?;
-    let mut again = Psql::start(&server, directory.path())?;
-    let kept = again.run("SELECT doc['capital'], doc['area'] FROM country WHERE code = 'CHE';")?;
-    ensure!(kept == expected, "after kill -9: {kept}");
+    let query =
+        "SELECT coalesce(doc['config'], doc) FROM cambium_tour.device WHERE id IN ('fan-2', 'pump-1') ORDER BY id";
+    let kept = psql(&server, folder, &["-At", "-c", query])?;
+    assert_eq!(kept, format!("{line}\n{}", r#"{"bar": 2.8, "mode": "off"}"#));
     server.stop()
 }
