@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""PostgreSQL's isolation specs, judged as docs/isolation.md says: by outcome, and apart those that expect an SSI abort.
+"""PostgreSQL's isolation specs, judged as docs/compatibility-suites.md says: by outcome, and apart those that expect an SSI abort.
 
     isolation.py --corpora DIR --port N [--floor N] [--workers N] [SPEC …]
 

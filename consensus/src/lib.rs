@@ -19,7 +19,7 @@
 //! process. Layers above ask other nodes through it too ([`Service`], [`Groups::serve`]). What nodes say of themselves, and who is
 //! silent, all of them know without a leader ([`gossip`]).
 //!
-//! # Invariants (DESIGN §5)
+//! # Invariants (PROTOCOL.md §5)
 //!
 //! - **C1** Applying is a pure function of (family, command), and all a machine knows is in its family: the adapter adds
 //!   the applied log id to the batch of each entry ([`machine`]).

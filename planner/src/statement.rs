@@ -113,7 +113,7 @@ impl Prepared {
     }
 
     /// Reads the one row a query names by its key, if that is all it does and the row can be read at once: outside of any
-    /// transaction, without a snapshot (DESIGN T3). `None` means that it has to be executed.
+    /// transaction, without a snapshot (PROTOCOL.md T3). `None` means that it has to be executed.
     ///
     /// # Errors
     /// What the query's expressions raise.

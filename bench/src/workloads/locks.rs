@@ -1,4 +1,4 @@
-//! The lock table alone: time of a lock and its release, and memory of a held path lock (DESIGN §9).
+//! The lock table alone: time of a lock and its release, and memory of a held path lock (docs/performance.md).
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Reconciler: from how the cluster is to how it should be, one safe step at a time (DESIGN C9).
+//! Reconciler: from how the cluster is to how it should be, one safe step at a time (PROTOCOL.md C9).
 //!
 //! ```text
 //!   nodes, states, health ──► ring ──► wanted placement (recorded)

@@ -26,7 +26,7 @@
 //!
 //! One gRPC call per Raft request costs a HEADERS frame, a task and a trailer each and promises no order among calls. A TCP
 //! protocol of our own would need flow control, pings and TLS integration, which HTTP/2 has. See
-//! `docs/decisions/2026-11-21-frames-over-one-stream.md`.
+//! `docs/architecture.md`.
 
 mod budget;
 mod desk;

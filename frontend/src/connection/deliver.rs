@@ -80,7 +80,7 @@ pub fn describe(columns: &[ResultColumn], formats: &Formats, outbox: &mut Outbox
     });
 }
 
-/// Writes the buffer out if it is full. What the rows in it rest on cannot be lost any more by then (DESIGN T4).
+/// Writes the buffer out if it is full. What the rows in it rest on cannot be lost any more by then (PROTOCOL.md T4).
 ///
 /// # Errors
 /// 40001 if it was lost.

@@ -230,7 +230,7 @@ impl Connection {
         self.outbox.output.report(&error, Severity::Error);
     }
 
-    /// An error that nobody waited for yet rests on what the transaction was shown, as a row does (DESIGN T4); that a statement
+    /// An error that nobody waited for yet rests on what the transaction was shown, as a row does (PROTOCOL.md T4); that a statement
     /// was stopped rests on nothing.
     async fn settle_error(&mut self, error: SqlError) -> SqlError {
         if error.code() == SqlState::QUERY_CANCELED {
@@ -242,7 +242,7 @@ impl Connection {
         }
     }
 
-    /// Waits until nothing the open transaction was shown can be lost (DESIGN T4), unless the statement must stop.
+    /// Waits until nothing the open transaction was shown can be lost (PROTOCOL.md T4), unless the statement must stop.
     pub(super) async fn settle(&mut self, deadline: Option<Instant>) -> Work<()> {
         let Connection {
             reader,

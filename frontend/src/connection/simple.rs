@@ -195,7 +195,7 @@ impl Attempts {
     }
 }
 
-/// As [`run`]; what the answer rests on cannot be lost any more (DESIGN T4). An answer that waits for a commit next leaves
+/// As [`run`]; what the answer rests on cannot be lost any more (PROTOCOL.md T4). An answer that waits for a commit next leaves
 /// that to the commit.
 async fn run_settled(
     session: &mut Session,

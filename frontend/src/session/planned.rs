@@ -270,7 +270,7 @@ impl Session {
     }
 
     /// Binds a statement again, because the catalog moved on between its plan and its execution: it may have waited for the
-    /// change of a table. Never is a plan run against another catalog than it was made for (DESIGN C8).
+    /// change of a table. Never is a plan run against another catalog than it was made for (PROTOCOL.md C8).
     fn rebind(&self, parsed: &Parsed, prepared: &Prepared, context: &StatementContext) -> SqlResult<Prepared> {
         let types: Vec<u32> = prepared.parameters.iter().map(|ty| ty.oid).collect();
         let planner = &self.services.planner;

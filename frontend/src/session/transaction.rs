@@ -274,7 +274,7 @@ impl Session {
     }
 
     /// Waits until nothing the open transaction was shown can be lost: before its rows, its tags and its errors leave the
-    /// server (DESIGN T4). COMMIT includes it.
+    /// server (PROTOCOL.md T4). COMMIT includes it.
     ///
     /// # Errors
     /// 40001 if something was lost.

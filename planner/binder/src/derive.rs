@@ -1,4 +1,4 @@
-//! Lock derivation: which paths of the target row an expression reads, and which an assignment writes (DESIGN L3).
+//! Lock derivation: which paths of the target row an expression reads, and which an assignment writes (PROTOCOL.md L3).
 //!
 //! ```text
 //!   doc->'a'->>'b' = 'x'                      reads  doc/a/b

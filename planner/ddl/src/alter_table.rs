@@ -498,7 +498,7 @@ impl Ddl<'_> {
 }
 
 /// The lock on a table that operations need. Who changes its definition needs the table alone, also to add a foreign key, where
-/// PostgreSQL lets readers go on: whoever waits for ACCESS EXCLUSIVE is planned anew afterwards (DESIGN C8).
+/// PostgreSQL lets readers go on: whoever waits for ACCESS EXCLUSIVE is planned anew afterwards (PROTOCOL.md C8).
 fn lock_for(table: &Relation, operations: &[AlterTableOperation]) -> Mode {
     let mut mode = Mode::ShareUpdateExclusive;
     for operation in operations {

@@ -143,7 +143,7 @@ impl Ddl<'_> {
     /// Has the statement begin anew if one of these, which are locked by now, is not as its catalog says.
     pub(super) async fn look_again(&self, claims: &[Claim]) -> SqlResult<()> {
         let (transaction, known) = (&self.context.transaction, self.catalog());
-        // Locks pass on when a commit is proposed (DESIGN T4); a scan waits until it is applied.
+        // Locks pass on when a commit is proposed (PROTOCOL.md T4); a scan waits until it is applied.
         let mut committed = transaction.scan_newest(REGISTRY, KeyRange::default(), false);
         committed.next().await.transpose()?;
         drop(committed);

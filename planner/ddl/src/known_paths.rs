@@ -1,4 +1,4 @@
-//! Known paths in DDL: closing and opening a column, and what becomes of paths when documents go (DESIGN C7).
+//! Known paths in DDL: closing and opening a column, and what becomes of paths when documents go (PROTOCOL.md C7).
 
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, TableConstraint};
 use storage::{Datum, Jsonb, Shape};

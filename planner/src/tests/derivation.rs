@@ -1,4 +1,4 @@
-//! The oracle of lock derivation (DESIGN L3): what is derived from a statement's text is compared with what evaluating it does.
+//! The oracle of lock derivation (PROTOCOL.md L3): what is derived from a statement's text is compared with what evaluating it does.
 //!
 //! ```text
 //!   document, SET doc = f(doc), WHERE c(doc)  ─► derived: reads, writes

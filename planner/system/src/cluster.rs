@@ -1,5 +1,5 @@
 //! cambium.nodes, shards, replicas, moves and databases: the cluster as the leader of the meta group sees it, or as far as this node
-//! knows (DESIGN C9).
+//! knows (PROTOCOL.md C9).
 
 use storage::Datum;
 use txn::cluster::Overview;

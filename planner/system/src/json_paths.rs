@@ -1,4 +1,4 @@
-//! cambium.json_paths: what the documents of jsonb columns look like (DESIGN C7).
+//! cambium.json_paths: what the documents of jsonb columns look like (PROTOCOL.md C7).
 
 use storage::Datum;
 use storage::shape::path_text;

@@ -16,7 +16,7 @@
 //!  M2  Nothing is consolidated while a delta with a lower timestamp may still arrive (the caller's promise).
 //!
 //! Everything here is synchronous and reads one [`View`](crate::engine::View). The caller has made sure that everything
-//! at or below its timestamp is in the family (DESIGN T3).
+//! at or below its timestamp is in the family (PROTOCOL.md T3).
 
 mod chain;
 mod clear;

@@ -1,4 +1,4 @@
-//! Known paths (DESIGN C7): what documents look like is there to be asked, and a closed column refuses what it does not know.
+//! Known paths (PROTOCOL.md C7): what documents look like is there to be asked, and a closed column refuses what it does not know.
 
 use anyhow::{Context, Result};
 use tests::Server;

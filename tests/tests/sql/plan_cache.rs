@@ -346,7 +346,7 @@ async fn keyed_and_relational_plans_agree() -> Result<()> {
     Ok(())
 }
 
-/// A plan never runs against another shape of its table than it was made for (DESIGN C8): who waits for a change of the table is
+/// A plan never runs against another shape of its table than it was made for (PROTOCOL.md C8): who waits for a change of the table is
 /// planned when the change is known, as in PostgreSQL.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_that_waits_for_a_change_of_its_table_is_planned_after_it() -> Result<()> {

@@ -8,7 +8,7 @@ use tests::Server;
 use tests::cluster::Cluster;
 use tokio_postgres::error::SqlState;
 
-/// DESIGN §6 promises 100 ms; a debug build on a busy machine gets some more, and what took seconds is still caught.
+/// docs/architecture.md promises 100 ms; a debug build on a busy machine gets some more, and what took seconds is still caught.
 const PROMPT: Duration = Duration::from_millis(800);
 /// How long a statement may run before it is stopped: less than any of them takes.
 const BEFORE: Duration = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! Additions to one number from several sessions (DESIGN L5): both proceed, whoever rolls back leaves nothing, a sum that
+//! Additions to one number from several sessions (PROTOCOL.md L5): both proceed, whoever rolls back leaves nothing, a sum that
 //! leaves its type is refused, and who looks at the sum waits for the others first.
 
 use anyhow::Result;

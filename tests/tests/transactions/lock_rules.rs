@@ -1,4 +1,4 @@
-//! Rules of DESIGN §3 as a user sees them in `pg_locks`, EXPLAIN (LOCKS) and error codes: savepoints (L7), escalation (L8),
+//! Rules of PROTOCOL.md §1 as a user sees them in `pg_locks`, EXPLAIN (LOCKS) and error codes: savepoints (L7), escalation (L8),
 //! table modes (L2), advisory locks.
 
 use anyhow::Result;

@@ -138,7 +138,7 @@ impl TxnError {
         TxnError::serialization("the leader of a shard changed")
     }
 
-    /// Locks that fell with their leader, epoch or coordinator (DESIGN L9).
+    /// Locks that fell with their leader, epoch or coordinator (PROTOCOL.md L9).
     pub fn locks_lost() -> TxnError {
         TxnError::serialization("the transaction's locks were lost with the leader that granted them")
     }

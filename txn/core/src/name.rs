@@ -52,7 +52,7 @@ impl std::fmt::Display for Mode {
     }
 }
 
-/// Which part of a row a lock names (DESIGN §3).
+/// Which part of a row a lock names (PROTOCOL.md §1).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum RowPart {
     /// The whole row.
@@ -190,7 +190,7 @@ impl LockRequest {
     }
 }
 
-/// What an `A` lock adds, so that the leader can tell whether any subset of held increments overflows (DESIGN L5).
+/// What an `A` lock adds, so that the leader can tell whether any subset of held increments overflows (PROTOCOL.md L5).
 #[derive(Clone, Debug)]
 pub struct AddIncrement {
     /// The increment.

@@ -15,7 +15,7 @@ pub enum Isolation {
     Serializable,
 }
 
-/// What is done about deadlocks (DESIGN §3).
+/// What is done about deadlocks (PROTOCOL.md §1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[allow(missing_docs, reason = "the policies of their names")]
 pub enum DeadlockPolicy {

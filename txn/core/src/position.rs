@@ -12,7 +12,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// Whether a command may follow (DESIGN T4).
+    /// Whether a command may follow (PROTOCOL.md T4).
     pub fn is_followed_by(&self, epoch: Epoch, sequence: u64) -> bool {
         (epoch == self.epoch && sequence == self.sequence + 1) || (epoch > self.epoch && sequence == 1)
     }

@@ -1,4 +1,4 @@
-//! Cluster: who belongs to it, where replicas should be, and the task that gets them there (DESIGN C9).
+//! Cluster: who belongs to it, where replicas should be, and the task that gets them there (PROTOCOL.md C9).
 //!
 //! ```text
 //!   register, drain, decommission ──► leader of the meta group ── Body::Cluster ──► records of the meta group

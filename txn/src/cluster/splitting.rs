@@ -1,4 +1,4 @@
-//! Splitting: which shards are split, and what comes next, on the leader of the meta group (DESIGN §2).
+//! Splitting: which shards are split, and what comes next, on the leader of the meta group (PROTOCOL.md §6).
 //!
 //! ```text
 //!   too large, or asked for ─► begin (recorded) ─► Copy ─► every replica has copied ─► Cut ─► both halves are led ─► done (recorded)

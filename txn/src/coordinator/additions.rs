@@ -1,4 +1,4 @@
-//! Additions: reading a number that this transaction has only added to (DESIGN L5).
+//! Additions: reading a number that this transaction has only added to (PROTOCOL.md L5).
 //!
 //! Under A a transaction does not know what it adds to. Before it looks, the lock becomes X and the sum is written down as a
 //! value: from then on the number is what it is, whatever snapshot the rest of the row is read at. Without that two

@@ -130,7 +130,7 @@ async fn run(inner: &Arc<Inner>, gathered: Gathered, ending: Ending) -> Result<T
         (state.shards.clone(), has_locked)
     };
     if parts.is_empty() {
-        // What it did elsewhere under these locks (FOR UPDATE) it did alone only if they stood until now (DESIGN L9).
+        // What it did elsewhere under these locks (FOR UPDATE) it did alone only if they stood until now (PROTOCOL.md L9).
         if has_locked {
             let confirm = async |used: &ShardUse| inner.node.leader(used.shard).confirm(inner.id, used.epoch).await;
             futures::future::try_join_all(shards.iter().map(confirm)).await?;

@@ -249,7 +249,7 @@ fn redistribute(inner: &Inner, requests: Vec<LockRequest>, owners: &[ShardId], g
     weak.into_iter().for_each(|request| push(groups, used, request));
 }
 
-/// Notes that locks are held on a shard, of its current epoch; those of an older one are lost (DESIGN L9). Whether it was noted
+/// Notes that locks are held on a shard, of its current epoch; those of an older one are lost (PROTOCOL.md L9). Whether it was noted
 /// before.
 fn use_shard(inner: &Inner, shard: &Shard) -> Result<(Epoch, bool), TxnError> {
     let id = shard.id;
@@ -337,7 +337,7 @@ fn weak_shard(inner: &Inner, groups: &[Group], table: TableId) -> ShardId {
     home_shard(inner, table)
 }
 
-/// Undoes writes and restores the locks of a mark (DESIGN L7).
+/// Undoes writes and restores the locks of a mark (PROTOCOL.md L7).
 pub(crate) async fn roll_back_to(inner: &Inner, mark: SavepointMark) -> Result<(), TxnError> {
     let (shards, order) = {
         let mut state = inner.state.lock();

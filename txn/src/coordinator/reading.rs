@@ -81,7 +81,7 @@ async fn newest(inner: &Inner, question: Question<'_>) -> Result<(ShardId, Newes
     }
 }
 
-/// Notes what an answer rests on that looked at a row (DESIGN T4).
+/// Notes what an answer rests on that looked at a row (PROTOCOL.md T4).
 fn note(inner: &Inner, shard: ShardId, newest: &Newest) -> Result<(), TxnError> {
     if newest.dependency > 0 {
         inner.usable()?.note_dependency(shard, newest.epoch, newest.dependency);
@@ -137,7 +137,7 @@ pub(crate) fn own_changes(inner: &Inner, read: &LockedRead<'_>) -> Result<Option
     })
 }
 
-/// Reads the newest state of a row under its lock (DESIGN L4), unless its shard has `answered` already.
+/// Reads the newest state of a row under its lock (PROTOCOL.md L4), unless its shard has `answered` already.
 pub(crate) async fn read_locked(
     inner: &Inner,
     read: LockedRead<'_>,
@@ -314,7 +314,7 @@ pub(crate) async fn settle_queued(inner: &Inner, commits_elsewhere: bool) -> Res
     Ok(())
 }
 
-/// Waits until every proposal this transaction has seen the effects of is applied (DESIGN T4).
+/// Waits until every proposal this transaction has seen the effects of is applied (PROTOCOL.md T4).
 pub(crate) async fn settle(inner: &Inner) -> Result<(), TxnError> {
     loop {
         let dependency = {

@@ -26,9 +26,9 @@ pub(crate) enum Phase {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShardUse {
     pub(crate) shard: ShardId,
-    /// Epoch its locks belong to (DESIGN L9).
+    /// Epoch its locks belong to (PROTOCOL.md L9).
     pub(crate) epoch: Epoch,
-    /// Newest proposal it has seen the effects of; answers wait until that is applied (DESIGN T4). 0 if none.
+    /// Newest proposal it has seen the effects of; answers wait until that is applied (PROTOCOL.md T4). 0 if none.
     pub(crate) dependency: u64,
 }
 
@@ -60,10 +60,10 @@ pub(crate) struct State {
     pub(crate) asked: SmallVec<[ShardId; 1]>,
     /// How those of the rows read under locks are kept that a commit may have to consolidate.
     pub(crate) chains: HashMap<(TableId, Key), Chain>,
-    /// Versions of the tables written to, as the planner knew them, and of those changed (DESIGN C8).
+    /// Versions of the tables written to, as the planner knew them, and of those changed (PROTOCOL.md C8).
     pub(crate) expects: TableVersions,
     pub(crate) changes: TableVersions,
-    /// What becomes known about documents at commit (DESIGN C7).
+    /// What becomes known about documents at commit (PROTOCOL.md C7).
     pub(crate) news: Vec<News>,
     /// Versions of the tables that the running statement was planned for.
     pub(crate) planned: Arc<[(TableId, u64)]>,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   begin ─► begin_statement ─► get, scan            snapshot (READ COMMITTED: of the statement) + own writes
-//!               ▲      │        lock ─► read_locked  newest state under the lock (DESIGN L4)
+//!               ▲      │        lock ─► read_locked  newest state under the lock (PROTOCOL.md L4)
 //!               │      ▼        write                into the buffer, seen from the next command on
 //!               └── next statement ─► commit: one shard in one command, several in two phases
 //! ```
@@ -272,7 +272,7 @@ impl Transaction {
         locking::lock(&self.inner, requests, wait).await
     }
 
-    /// Reads the newest state of a row whose lock is held (DESIGN L4). Under REPEATABLE READ and SERIALIZABLE fails with
+    /// Reads the newest state of a row whose lock is held (PROTOCOL.md L4). Under REPEATABLE READ and SERIALIZABLE fails with
     /// [`TxnError::Serialization`] if one of `read_paths` (empty: any path) changed since the snapshot.
     pub async fn read_locked(
         &self,
@@ -291,7 +291,7 @@ impl Transaction {
     }
 
     /// As [`read_locked`](Self::read_locked) for a statement that may add under A: additions of others to those paths are no
-    /// conflict (DESIGN §4).
+    /// conflict (PROTOCOL.md §1).
     ///
     /// # Errors
     /// [`TxnError::Serialization`] likewise.
@@ -346,7 +346,7 @@ impl Transaction {
 
     /// Before a statement runs that was planned for these versions of tables: waits for whoever has one of them in ACCESS
     /// EXCLUSIVE, so that the statement can be planned anew if there is a newer version by then. From here on what reads a
-    /// table that has a newer version fails with [`TxnError::Serialization`] (DESIGN C8).
+    /// table that has a newer version fails with [`TxnError::Serialization`] (PROTOCOL.md C8).
     ///
     /// # Errors
     /// What interrupts waiting.
@@ -373,7 +373,7 @@ impl Transaction {
     }
 
     /// Says for which version of a table the writes to it are made. When the table has a newer one by the time they are
-    /// applied, the commit is refused with [`TxnError::Serialization`] (DESIGN C8).
+    /// applied, the commit is refused with [`TxnError::Serialization`] (PROTOCOL.md C8).
     pub fn expect_table(&self, table: TableId, version: u64) {
         state::note_version(&mut self.inner.state.lock().expects, table, version);
     }
@@ -470,7 +470,7 @@ impl Transaction {
         self.inner.state.lock().forget(mark);
     }
 
-    /// Undoes writes and restores the locks of the mark (DESIGN L7).
+    /// Undoes writes and restores the locks of the mark (PROTOCOL.md L7).
     ///
     /// # Errors
     /// What ended the transaction as a whole.
@@ -488,7 +488,7 @@ impl Transaction {
     }
 
     /// Waits until everything this transaction was shown is durable: a read under a lock sees commits that are still on
-    /// their way to the disk (DESIGN T4), and nobody outside may learn of them before. To be awaited before an answer or an
+    /// their way to the disk (PROTOCOL.md T4), and nobody outside may learn of them before. To be awaited before an answer or an
     /// error of a statement leaves the server; [`commit`](Self::commit) includes it.
     ///
     /// # Errors

@@ -142,14 +142,14 @@ pub(crate) struct NodeInner {
     /// Nothing is proposed by the node itself any more.
     pub(crate) is_stopping: AtomicBool,
     newest_id: AtomicU64,
-    /// This start of the node, to which its transactions' locks belong (DESIGN L9).
+    /// This start of the node, to which its transactions' locks belong (PROTOCOL.md L9).
     pub(crate) incarnation: Incarnation,
     pub(crate) live: Arc<Live>,
-    /// What documents look like (DESIGN C7).
+    /// What documents look like (PROTOCOL.md C7).
     pub(crate) paths: Paths,
     /// Up to where shards can be read without their leaders.
     pub(crate) closed: crate::timestamp::closed::Closed,
-    /// What is known of the other nodes (DESIGN C9).
+    /// What is known of the other nodes (PROTOCOL.md C9).
     pub(crate) cluster: Arc<crate::cluster::ClusterState>,
     #[cfg(test)]
     pub(crate) crash_at: Mutex<Option<&'static str>>,
@@ -341,7 +341,7 @@ impl Node {
     }
 
     /// Reads the newest committed state of one row outside of any transaction, if it can be had at once: a row on one shard
-    /// needs no timestamp (DESIGN T3). `None` if a write to the row or a lock on the table is on its way, or the table has a
+    /// needs no timestamp (PROTOCOL.md T3). `None` if a write to the row or a lock on the table is on its way, or the table has a
     /// newer version: then a transaction has to wait for it.
     ///
     /// # Errors

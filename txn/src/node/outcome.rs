@@ -1,4 +1,4 @@
-//! Outcome: what became of a transaction, for a client whose COMMIT was not answered (DESIGN §4 Recovery).
+//! Outcome: what became of a transaction, for a client whose COMMIT was not answered (PROTOCOL.md §4).
 //!
 //! Shards remember commits and aborts until their horizon has passed the attempt. A transaction's number says when it began,
 //! and it did not try to commit before: so what no shard remembers, though none has a horizon behind its beginning, did not

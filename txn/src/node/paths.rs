@@ -1,4 +1,4 @@
-//! Known paths: what the documents of every jsonb column look like, durable in the meta group (DESIGN C7).
+//! Known paths: what the documents of every jsonb column look like, durable in the meta group (PROTOCOL.md C7).
 //!
 //! ```text
 //!   X or A on a path ── known? ──yes──► the lock request goes on          one look at a trie, nothing is locked or copied

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Writes are encoded by the leader (`storage/FORMAT.md`), so that apply copies bytes and decodes nothing. Applying is a
-//! pure function of the column family and the command (DESIGN C1).
+//! pure function of the column family and the command (PROTOCOL.md C1).
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ pub(crate) use crate::locks::Epoch;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Command {
     pub(crate) epoch: Epoch,
-    /// Position in the epoch, from 1. Apply refuses a gap: what was built on a lost proposal is lost with it (DESIGN T4).
+    /// Position in the epoch, from 1. Apply refuses a gap: what was built on a lost proposal is lost with it (PROTOCOL.md T4).
     pub(crate) sequence: u64,
     /// What is done, in order, together or not at all. More than one if something waited for company (see
     /// [`crate::replica::shard::outbox`]).
@@ -89,9 +89,9 @@ pub(crate) enum Body {
     Sequence { sequence: u32, state: Bytes },
     /// Leases timestamps.
     Bound { timestamp: Timestamp },
-    /// Changes the known paths of a column (DESIGN C7).
+    /// Changes the known paths of a column (PROTOCOL.md C7).
     Paths { table: u32, column: u16, changes: Changes },
-    /// Changes the records of the cluster (DESIGN C9).
+    /// Changes the records of the cluster (PROTOCOL.md C9).
     Cluster(ClusterChange),
     /// A step of splitting this shard.
     Split(SplitStep),
@@ -211,7 +211,7 @@ pub(crate) struct Writes {
     pub(crate) clears: Vec<u32>,
     /// Versions that went ahead, in parts of their own; they come before `versions`.
     pub(crate) staged: Option<Staged>,
-    /// Versions of the tables that the writes were made for. Apply refuses them once a table has a newer one (DESIGN C8).
+    /// Versions of the tables that the writes were made for. Apply refuses them once a table has a newer one (PROTOCOL.md C8).
     pub(crate) expects: TableVersions,
     /// Versions that tables have from here on.
     pub(crate) changes: TableVersions,

@@ -10,7 +10,7 @@
 //! Invariants
 //!  M1  A shard owns one range of one set for its whole life. A split ends that: its range goes to two new shards of the set, and
 //!      it owns nothing. So whoever asks a shard by an older map is refused by it, and needs no version of the map to be found out.
-//!  M2  Numbers are never given twice: transactions name the shard that decides them for ever (DESIGN §2).
+//!  M2  Numbers are never given twice: transactions name the shard that decides them for ever (PROTOCOL.md §6).
 //!  M3  The ranges of a set cover all tokens, without gaps or overlaps, or there are none: then it was not founded.
 //!  M4  Who founds a shard is recorded with its number and never changed: others would vote for another leader. If a majority of
 //!      them is lost before they had one, the shard gets another number, and nobody ever uses the old one.

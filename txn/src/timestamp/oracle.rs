@@ -1,4 +1,4 @@
-//! Oracle: where commit and snapshot timestamps come from (DESIGN T1).
+//! Oracle: where commit and snapshot timestamps come from (PROTOCOL.md T1).
 //!
 //! A timestamp is 44 bits of milliseconds since 1970 and a 20-bit counter, drawn from one atomic, so that each is above
 //! every earlier one of the node. None is handed out at or above the *bound*, which the meta group keeps durable ahead

@@ -1,4 +1,4 @@
-//! Timestamps: draws of this node, wherever the oracle is (DESIGN T1).
+//! Timestamps: draws of this node, wherever the oracle is (PROTOCOL.md T1).
 //!
 //! ```text
 //!   this node leads the meta group   draw ──► Oracle, under the lease of its leadership

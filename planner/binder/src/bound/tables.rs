@@ -1,4 +1,4 @@
-//! Tables: which tables a statement was bound to, and in which version (DESIGN C8).
+//! Tables: which tables a statement was bound to, and in which version (PROTOCOL.md C8).
 
 use super::visit::{for_each_expr, for_each_input, for_each_own_expr};
 use super::{Expr, ExprKind, Rel};

@@ -176,7 +176,7 @@ pub fn bootstrap(transaction: &Transaction) -> SqlResult<()> {
 }
 
 /// Reads the newest registry, the transaction's own writes included, and builds the catalog. Definitions are never as old as a
-/// snapshot: the tables themselves are not (DESIGN C8).
+/// snapshot: the tables themselves are not (PROTOCOL.md C8).
 ///
 /// `known` is an earlier catalog: what did not change since is not decoded again.
 ///

@@ -1,4 +1,4 @@
-//! Additions: assignments that only add to a number, which take A instead of X (DESIGN L5).
+//! Additions: assignments that only add to a number, which take A instead of X (PROTOCOL.md L5).
 //!
 //! ```text
 //!   n = n + 5                                              adds 5 to n

@@ -1,4 +1,4 @@
-//! Documents: what written rows show of their documents becomes known, and closed columns refuse what is not (DESIGN C7).
+//! Documents: what written rows show of their documents becomes known, and closed columns refuse what is not (PROTOCOL.md C7).
 //!
 //! Only what is written is looked at: of an assignment to one path the value at that path, however large the document is.
 

@@ -1,7 +1,7 @@
 //! Modify: INSERT, UPDATE, DELETE, MERGE, COPY FROM, and what hangs on a written row.
 //!
 //! ```text
-//!   source rows ─► lock what the statement reads and writes of the row (DESIGN L3) ─► read the newest row (L4)
+//!   source rows ─► lock what the statement reads and writes of the row (PROTOCOL.md L3) ─► read the newest row (L4)
 //!               ─► changed? evaluate the conditions again ─► new row ─► checks, indexes, unique values
 //!               ─► buffer path operations ─► at the end of the statement: foreign keys
 //! ```

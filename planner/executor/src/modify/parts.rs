@@ -1,6 +1,6 @@
 //! Parts: what an UPDATE needs of a large document, so that the change of one leaf does not put the whole together.
 //!
-//! What expressions read is derived for the locks already, and what is read must be enough to compute with (DESIGN L3). So the
+//! What expressions read is derived for the locks already, and what is read must be enough to compute with (PROTOCOL.md L3). So the
 //! parts are the paths that are locked, and the paths that programs of the table look at whether they change or not.
 
 use storage::Path;

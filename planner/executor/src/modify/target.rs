@@ -1,4 +1,4 @@
-//! Target: which paths of a row a modifying statement reads and writes, and their locks (DESIGN L3, L4, L5).
+//! Target: which paths of a row a modifying statement reads and writes, and their locks (PROTOCOL.md L3, L4, L5).
 //!
 //! ```text
 //!   derive     once a statement: reads of the row, writes of its columns, additions     from expressions alone
@@ -149,7 +149,7 @@ impl Runner<'_> {
         derived
     }
 
-    /// Additions to what the statement or a constraint looks at become plain writes (DESIGN L5).
+    /// Additions to what the statement or a constraint looks at become plain writes (PROTOCOL.md L5).
     fn drop_seen_additions<'e>(
         &self,
         derived: &mut [Derived<'e>],

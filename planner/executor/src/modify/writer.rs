@@ -1,7 +1,7 @@
 //! Writer: one row with its index entries, under their locks.
 //!
 //! Invariants
-//!  - W1 A row, or the paths of it that change, is locked before anything read of it is used (DESIGN L4).
+//!  - W1 A row, or the paths of it that change, is locked before anything read of it is used (PROTOCOL.md L4).
 //!  - W2 A unique value is locked, then looked up in the newest state, then written.
 //!  - W3 Foreign keys and deferrable unique values are checked when the statement's rows are all written, because PostgreSQL's
 //!    are, or when the transaction ends.

@@ -165,7 +165,7 @@ impl<'p> KeyedPlan<'p> {
 
     /// The row as it is found at a look, whatever the snapshot: for a statement of READ COMMITTED that locks it next, and looks
     /// at it again under the lock. A read at the snapshot would wait for commits on their way to the disk, which the lock does
-    /// not (DESIGN T4). That no row is found says nothing: [`Self::run`] does.
+    /// not (PROTOCOL.md T4). That no row is found says nothing: [`Self::run`] does.
     pub async fn look(&self, context: &StatementContext) -> SqlResult<Option<Vec<Datum>>> {
         let eval = EvalContext {
             session: &*context.session,

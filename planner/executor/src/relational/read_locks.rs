@@ -1,4 +1,4 @@
-//! Read locks: what a scan locks before it reads (DESIGN §3 and §4, SERIALIZABLE).
+//! Read locks: what a scan locks before it reads (PROTOCOL.md §1, SERIALIZABLE).
 //!
 //! ```text
 //!   all rows             S orders/*/doc/a, S orders/#rows        who writes doc/a of any row waits, and who adds a row;
@@ -45,7 +45,7 @@ pub enum Wants {
     Paths(Vec<Path>),
 }
 
-/// What SELECT … FOR … asks for (DESIGN L2).
+/// What SELECT … FOR … asks for (PROTOCOL.md L2).
 pub fn row_lock_of(strength: RowLockStrength) -> (RowPart, Mode) {
     match strength {
         RowLockStrength::Update => (RowPart::Row, Mode::Exclusive),

@@ -41,7 +41,7 @@ pub const STEPS_MAX: usize = 256;
 pub enum Step {
     /// Member of an object, or an element if the name is a number and the value an array.
     Member(Arc<str>),
-    /// Element of an array counted from zero. Negative and past-the-end positions never become a step (DESIGN L3).
+    /// Element of an array counted from zero. Negative and past-the-end positions never become a step (PROTOCOL.md L3).
     Element(u32),
 }
 

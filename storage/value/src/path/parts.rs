@@ -5,7 +5,7 @@
 //!   read:                       {"a": {"b": 1},         "items": [null, y, null]}
 //! ```
 //! A document read in parts holds what was wanted and, on the way there, the types of its containers and the lengths of its
-//! arrays; of everything else it says nothing. So an expression whose reads were derived right (DESIGN L3) gives the same on
+//! arrays; of everything else it says nothing. So an expression whose reads were derived right (PROTOCOL.md L3) gives the same on
 //! it as on the whole, and so does a path function whose written path is among the parts.
 //!
 //! Invariants

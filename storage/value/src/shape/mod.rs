@@ -1,4 +1,4 @@
-//! Shape: which paths the documents of one column have, and of which JSON types their values are (DESIGN C7).
+//! Shape: which paths the documents of one column have, and of which JSON types their values are (PROTOCOL.md C7).
 //!
 //! ```text
 //!   {"id": 1, "items": [{"qty": 2}, {"qty": null}]}          $                object

@@ -42,7 +42,7 @@ pub enum Consolidation {
     ByCommand,
 }
 
-/// The rule of DESIGN §2: half the document's bytes, or max(16, bytes / 4 KiB) deltas. Part of the format.
+/// The rule of FORMAT.md §2: half the document's bytes, or max(16, bytes / 4 KiB) deltas. Part of the format.
 pub fn consolidation(chain: Chain) -> Consolidation {
     let too_long = chain.deltas > CHAIN_DELTAS_MIN.max(chain.full_bytes / BYTES_PER_DELTA);
     // A small row is shorter than any delta: bytes count only once the chain has the length that is always allowed.

@@ -1,4 +1,4 @@
-//! Atomic commit across shards: who says what to whom, and what a crash leaves to be done (DESIGN §4).
+//! Atomic commit across shards: who says what to whom, and what a crash leaves to be done (PROTOCOL.md §3).
 //!
 //! ```text
 //!   coordinator          anchor (a written shard)      participants (the others)      readers (only S held)

@@ -1,5 +1,5 @@
 //! Record: what a replica does with a logged command of a transaction, given what it logged before. Pure, so that every
-//! replica does the same (DESIGN C1), and idempotent, because leaders change between a proposal and its answer.
+//! replica does the same (PROTOCOL.md C1), and idempotent, because leaders change between a proposal and its answer.
 
 use super::Decision;
 

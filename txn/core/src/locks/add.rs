@@ -1,4 +1,4 @@
-//! Increments: how much held `A` locks may add to a number, so that no subset of them can leave its type (DESIGN L5).
+//! Increments: how much held `A` locks may add to a number, so that no subset of them can leave its type (PROTOCOL.md L5).
 //!
 //! The sums of held increases and decreases are kept apart: with value 10, limits 0..20 and held +5 and −8, the number may
 //! become anything from 2 to 15, whoever commits. Another +5 fits, another +6 does not and becomes an X request.

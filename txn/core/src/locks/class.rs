@@ -1,4 +1,4 @@
-//! Path classes: `table/*/doc/a`, the path of every row, which SERIALIZABLE scans lock in S (DESIGN §3).
+//! Path classes: `table/*/doc/a`, the path of every row, which SERIALIZABLE scans lock in S (PROTOCOL.md §1).
 //!
 //! ```text
 //!   orders ─ * ─ doc      IX t1          t1 writes orders/7/doc/a: it marks the class of its path with W and the

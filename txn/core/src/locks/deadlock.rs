@@ -1,4 +1,4 @@
-//! Deadlock policies: what happens when a wait begins (DESIGN §3).
+//! Deadlock policies: what happens when a wait begins (PROTOCOL.md §1).
 //!
 //! `detect` looks for a cycle through the new waiter. One with a queue edge is broken by letting that waiter overtake; one
 //! of holders alone by aborting its youngest. `wound_wait` aborts younger holders that stand against an older waiter;

@@ -1,4 +1,4 @@
-//! Escalation: one coarser lock for very many fine ones, if it can be had without waiting (DESIGN L8).
+//! Escalation: one coarser lock for very many fine ones, if it can be had without waiting (PROTOCOL.md L8).
 //!
 //! More than 1,000 locks on paths of one row are traded for one on its `#data`, locks in more than 50,000 rows of a table
 //! for one on the table in this shard: exclusive if any of them writes, shared otherwise. Nothing is loosened: the coarse

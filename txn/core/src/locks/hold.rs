@@ -34,7 +34,7 @@ pub(super) struct Hold {
     pub(super) below: u32,
     pub(super) explicit: ModeSet,
     place: Place,
-    /// Whether an A lock was given back here for an X lock on the same path (DESIGN L5); it keeps the node.
+    /// Whether an A lock was given back here for an X lock on the same path (PROTOCOL.md L5); it keeps the node.
     pub(super) ceded: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Modes: which locks may be held side by side, as one table (DESIGN L1, L2).
+//! Modes: which locks may be held side by side, as one table (PROTOCOL.md L1, L2).
 //!
 //! A holder has a *set* of modes at a node: SIX is S and IX together, and PostgreSQL lets one transaction hold several
 //! table modes. Two sets conflict when any of their members do; one set covers a mode when it already conflicts with all
@@ -286,7 +286,7 @@ mod tests {
         }
     }
 
-    /// The textbook table, cell by cell, written a second time in the words of DESIGN L1: intentions meet intentions,
+    /// The textbook table, cell by cell, written a second time in the words of PROTOCOL.md L1: intentions meet intentions,
     /// S and SIX meet IS, S meets S, A meets A, nothing else.
     #[test]
     fn path_modes_meet_as_the_textbook_says() {

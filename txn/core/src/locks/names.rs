@@ -89,7 +89,7 @@ fn push_path<'a>(segments: &mut Segments<'a>, path: &'a Path, column: Kind, memb
     for step in path.steps.iter().take(PATH_STEPS_MAX) {
         segments.push(match step {
             Step::Member(name) => borrowed(member, name.as_bytes()),
-            // A digit step is one lock name for member and element (DESIGN L3).
+            // A digit step is one lock name for member and element (PROTOCOL.md L3).
             Step::Element(position) => {
                 let digits = position.to_string();
                 Segment {

@@ -19,7 +19,7 @@ impl std::fmt::Display for TxnId {
     }
 }
 
-/// One start of a coordinator: its node, and which start of it. Locks of an earlier start are nobody's (DESIGN L9).
+/// One start of a coordinator: its node, and which start of it. Locks of an earlier start are nobody's (PROTOCOL.md L9).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Incarnation {
     /// Node.
@@ -28,7 +28,7 @@ pub struct Incarnation {
     pub start: u64,
 }
 
-/// One unbroken leadership of a shard: a rejected proposal starts the next generation (DESIGN T4).
+/// One unbroken leadership of a shard: a rejected proposal starts the next generation (PROTOCOL.md T4).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Epoch {
     /// Raft term.
@@ -48,7 +48,7 @@ pub struct Owner {
     pub session: u32,
     /// Start timestamp, kept by retries: smaller is older. Deadlocks abort the youngest.
     pub priority: u64,
-    /// Whether locks on what was read outlive a rollback to a savepoint (DESIGN L7).
+    /// Whether locks on what was read outlive a rollback to a savepoint (PROTOCOL.md L7).
     pub serializable: bool,
 }
 

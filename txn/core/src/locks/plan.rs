@@ -1,6 +1,6 @@
 //! Plan: what a batch that cannot be granted at once needs, node by node, and what its transaction gives back first.
 //!
-//! A transaction that reads where it has only added must have X there (DESIGN L5). It gives back its A, under which it has
+//! A transaction that reads where it has only added must have X there (PROTOCOL.md L5). It gives back its A, under which it has
 //! seen nothing, *before* it waits: two adders who both go on to read would otherwise wait for each other for ever. It waits in
 //! front of the queue, and its increments stay written down, so that a rollback to a savepoint can hold them again.
 
@@ -403,7 +403,7 @@ impl LockTable {
     }
 
     /// Ends a wait without a grant. A conversion tries to hold again what it gave back; if it cannot, its transaction has
-    /// lost a lock and says so (DESIGN L9).
+    /// lost a lock and says so (PROTOCOL.md L9).
     pub(super) fn end_wait(&mut self, ticket: Ticket, values: &dyn Values) -> bool {
         let Some(owner) = self.tickets.get(&ticket).map(|waiting| waiting.owner) else {
             return false;

@@ -1,4 +1,4 @@
-//! Queues: who waits where, behind whom, and who goes on when something is released (DESIGN L6).
+//! Queues: who waits where, behind whom, and who goes on when something is released (PROTOCOL.md L6).
 //!
 //! A ticket stands in the queue of *every* node where its batch still needs a mode, and holds none of them; it is granted
 //! when nothing stands against it at any of them. What stands against it is one function, [`LockTable::any_blocker`], which
@@ -44,7 +44,7 @@ pub(super) struct Queued {
     pub(super) ticket: Ticket,
     pub(super) owner: OwnerId,
     pub(super) modes: ModeSet,
-    /// Whether it stands before all others: the owner gave back an A here in order to wait (DESIGN L5).
+    /// Whether it stands before all others: the owner gave back an A here in order to wait (PROTOCOL.md L5).
     pub(super) front: bool,
 }
 

@@ -173,7 +173,7 @@ impl LockTable {
         locks
     }
 
-    /// Gives a transaction the locks of its Prepare record and seals it: a new leader before it serves (DESIGN C4).
+    /// Gives a transaction the locks of its Prepare record and seals it: a new leader before it serves (PROTOCOL.md C4).
     ///
     /// # Panics
     /// In builds with debug assertions, if they conflict with locks held: two prepared transactions cannot.

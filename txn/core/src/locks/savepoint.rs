@@ -1,4 +1,4 @@
-//! Savepoints: giving back what was taken after a mark, and no more (DESIGN L7).
+//! Savepoints: giving back what was taken after a mark, and no more (PROTOCOL.md L7).
 //!
 //! Each lock taken is logged with the savepoint counter of its transaction. A rollback undoes the log's end: a mode is taken
 //! away, or, if it was X over an A, the A is held again. In SERIALIZABLE what was seen stays seen: S stays, X becomes S.

@@ -54,7 +54,7 @@ pub struct Request<'a> {
     /// Who asks.
     pub owner: Owner,
     /// The epoch in which the transaction's earlier locks of this shard were granted, if it has any: a request in another
-    /// one is refused, because they are gone (DESIGN L9).
+    /// one is refused, because they are gone (PROTOCOL.md L9).
     pub epoch: Option<Epoch>,
     /// Savepoint counter of the transaction; [`LockTable::rollback_to`] gives back what was taken at larger ones.
     pub step: u64,
@@ -359,7 +359,7 @@ impl LockTable {
 
     /// Marks a transaction as prepared or committing: it keeps its locks over the end of an epoch and of its coordinator,
     /// and no policy aborts it. `false` if it holds nothing here, has lost what it held, or waits here: all locks are held
-    /// before the first Prepare (DESIGN §3), so one of the two requests came late, for a transaction that has ended.
+    /// before the first Prepare (PROTOCOL.md §1), so one of the two requests came late, for a transaction that has ended.
     pub fn seal(&mut self, txn: TxnId) -> bool {
         let stands = |state: &OwnerState| !state.doomed && state.tickets.is_empty();
         let Some(owner) = self.owners.find(txn).filter(|&owner| stands(&self.owners[owner])) else {
@@ -369,7 +369,7 @@ impl LockTable {
         true
     }
 
-    /// Whether a transaction's locks of an epoch have stood without a break (read-only validation at commit, DESIGN §4).
+    /// Whether a transaction's locks of an epoch have stood without a break (read-only validation at commit, PROTOCOL.md §3).
     pub fn confirm(&self, txn: TxnId, epoch: Epoch) -> bool {
         epoch == self.epoch && self.owners.find(txn).is_some_and(|owner| !self.owners[owner].doomed)
     }

@@ -99,7 +99,7 @@ impl LockTable {
     }
 
     /// The modes a request needs at its node: an A beside the owner's own reading, without an exact value, or with too
-    /// little room up to the limits is an X (DESIGN L5).
+    /// little room up to the limits is an X (PROTOCOL.md L5).
     pub(super) fn modes_at(
         &self,
         owner: OwnerId,

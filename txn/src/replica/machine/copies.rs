@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Invariants
-//!  D1  What the halves are follows from the family before the Cut and from its command (DESIGN C1), whether all of it was
+//!  D1  What the halves are follows from the family before the Cut and from its command (PROTOCOL.md C1), whether all of it was
 //!      copied before, or some, or nothing (after a crash, say).
 //!  D2  The halves are current, durably, before the batch of the Cut is written: a replica that has applied it has them. They
 //!      run only when that batch is durable too ([`crate::replica::births`]), so that no replay makes them a second time.

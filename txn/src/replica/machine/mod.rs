@@ -1,6 +1,6 @@
 //! Machine: applies a shard's commands to its column family.
 //!
-//! A pure function of (family, command): no clock, no settings, nothing of other shards (DESIGN C1). Everything it knows
+//! A pure function of (family, command): no clock, no settings, nothing of other shards (PROTOCOL.md C1). Everything it knows
 //! is in the family, written in one batch with the applied index; what it keeps in memory is read back from there.
 //!
 //! ```text

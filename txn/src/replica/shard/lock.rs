@@ -584,7 +584,7 @@ impl Shard {
         wakeups
     }
 
-    /// All unprepared locks fall with the epoch (DESIGN T4).
+    /// All unprepared locks fall with the epoch (PROTOCOL.md T4).
     pub(crate) fn begin_lock_epoch(&self, core: &mut Core, epoch: Epoch) -> Wakeups {
         let (fallen, mut wakeups) = self.with_table(core, |table, values| table.clear(epoch, values));
         wakeups

@@ -89,7 +89,7 @@ pub(crate) struct Facts {
     pub(crate) safe_point: AtomicU64,
     /// Attempts to commit that began before are refused.
     pub(crate) horizon_ms: AtomicU64,
-    /// Versions of tables whose definition was changed (DESIGN C8).
+    /// Versions of tables whose definition was changed (PROTOCOL.md C8).
     pub(crate) table_versions: RwLock<HashMap<u32, u64>>,
     pub(crate) garbage: garbage::Garbage,
     pub(crate) long_chains: garbage::LongChains,
@@ -277,7 +277,7 @@ impl Shard {
     }
 
     /// A command of this epoch was refused by apply: so is everything proposed after it, and all unprepared locks fall with
-    /// the epoch (DESIGN T4, L9). Told in the order of the log, so that the family is what the old epoch has left.
+    /// the epoch (PROTOCOL.md T4, L9). Told in the order of the log, so that the family is what the old epoch has left.
     pub(crate) fn on_rejected(self: &Arc<Self>, epoch: Epoch, error: &TxnError) {
         let next = Epoch {
             generation: epoch.generation + 1,
@@ -449,7 +449,7 @@ impl Shard {
         self.standing.store(core.standing(), Ordering::Release);
     }
 
-    /// Whether the locks of an epoch still stand, and nobody else can have granted others (DESIGN L9, C4).
+    /// Whether the locks of an epoch still stand, and nobody else can have granted others (PROTOCOL.md L9, C4).
     pub(crate) fn check_epoch(&self, epoch: Epoch) -> Result<(), TxnError> {
         let stands = epoch.term == self.term && self.standing.load(Ordering::Acquire) == epoch.generation;
         if stands && self.has_lease() {

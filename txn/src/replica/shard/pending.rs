@@ -5,7 +5,7 @@
 //!   prepared ─► (decided) ─► proposed ─► applied participants
 //!
 //!   key (table ‖ pk)            writes
-//!   orders ‖ 7                  t1 proposed at 90: Delta doc/a      a locked read sees t1's write already (DESIGN T4),
+//!   orders ‖ 7                  t1 proposed at 90: Delta doc/a      a locked read sees t1's write already (PROTOCOL.md T4),
 //!                               t2 prepared above 95: Delta doc/b   a snapshot at 96 waits for t2 (T3), at 95 it does not
 //! ```
 //!

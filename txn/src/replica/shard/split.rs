@@ -1,4 +1,4 @@
-//! Split: a leader lets its shard be divided among two new ones (DESIGN §2).
+//! Split: a leader lets its shard be divided among two new ones (PROTOCOL.md §6).
 //!
 //! ```text
 //!   who comes for his first lock waits ─ others may finish ─ nobody begins to commit ─ nothing is on its way ─► Cut

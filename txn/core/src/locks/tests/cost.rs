@@ -1,4 +1,4 @@
-//! What a lock costs: memory (DESIGN §9 allows 200 bytes for a held path lock), and time, by hand.
+//! What a lock costs: memory (docs/performance.md allows 200 bytes for a held path lock), and time, by hand.
 
 use std::cell::Cell;
 use std::time::Instant;
