@@ -52,7 +52,7 @@ impl Rule {
     pub fn at_utc(&self, seconds: i64) -> ZoneMoment {
         let local = seconds - i64::from(self.standard.west);
         let julian = local.div_euclid(SECONDS_PER_DAY) + UNIX_EPOCH_JULIAN;
-        let (year, _, _) = calendar::j2date(julian as i32);
+        let (year, _, _) = calendar::date_of_julian(julian as i32);
         let start = self.start.in_year(year) + i64::from(self.standard.west);
         let end = self.end.in_year(year) + i64::from(self.daylight.west);
         // South of the equator summer goes over the end of the year.
@@ -73,12 +73,12 @@ impl Rule {
 impl Change {
     /// Seconds since 1970 of the change in a year, as if its local time were UTC.
     fn in_year(self, year: i32) -> i64 {
-        let first = calendar::date2j(year, 1, 1);
+        let first = calendar::julian_day(year, 1, 1);
         let julian = match self.day {
             Day::Julian(day) => first + day - 1 + i32::from(is_leap(year) && day >= 60),
             Day::OfYear(day) => first + day,
             Day::OfMonth(month, week, weekday) => {
-                let month_start = calendar::date2j(year, month, 1);
+                let month_start = calendar::julian_day(year, month, 1);
                 let offset = (weekday - calendar::day_of_week(month_start)).rem_euclid(7);
                 let mut day = offset + 7 * (week - 1);
                 if day >= calendar::days_in_month(year, month) {

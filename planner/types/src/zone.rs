@@ -12,7 +12,7 @@ use super::abbreviation;
 use super::calendar::{self, SECONDS_PER_DAY};
 use super::posix::{self, Rule};
 
-/// Furthest displacement of a zone, in hours (PostgreSQL's MAX_TZDISP_HOUR).
+/// Furthest displacement of a zone, in hours.
 pub const DISPLACEMENT_HOURS_MAX: i32 = 15;
 
 /// A time zone.
@@ -187,7 +187,7 @@ fn moment(seconds: i64) -> Option<chrono::NaiveDateTime> {
         while seconds < LAST - CYCLE {
             // Years 1699–2098 have the same calendar as 400 years later; move into the last 28 of them.
             let (year, _, _) =
-                calendar::j2date((seconds.div_euclid(SECONDS_PER_DAY) + calendar::UNIX_EPOCH_JULIAN) as i32);
+                calendar::date_of_julian((seconds.div_euclid(SECONDS_PER_DAY) + calendar::UNIX_EPOCH_JULIAN) as i32);
             seconds = same_shape(seconds, year)?;
         }
     }
@@ -196,11 +196,12 @@ fn moment(seconds: i64) -> Option<chrono::NaiveDateTime> {
 
 /// Moves a moment to the year in 2071..=2098 whose weekdays and leap day are those of its own year.
 fn same_shape(seconds: i64, year: i32) -> Option<i64> {
-    let first = calendar::date2j(year, 1, 1);
+    let first = calendar::julian_day(year, 1, 1);
     let wanted = (2071..=2098).find(|&candidate| {
-        calendar::is_leap(candidate) == calendar::is_leap(year) && (calendar::date2j(candidate, 1, 1) - first) % 7 == 0
+        calendar::is_leap(candidate) == calendar::is_leap(year)
+            && (calendar::julian_day(candidate, 1, 1) - first) % 7 == 0
     })?;
-    Some(seconds + i64::from(calendar::date2j(wanted, 1, 1) - first) * SECONDS_PER_DAY)
+    Some(seconds + i64::from(calendar::julian_day(wanted, 1, 1) - first) * SECONDS_PER_DAY)
 }
 
 /// A zone in a function's argument or in a timestamp's text: an abbreviation, a name, or a POSIX specification.

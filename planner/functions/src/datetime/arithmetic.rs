@@ -6,9 +6,7 @@ use super::convert::date_to_timestamp;
 use super::{interval, out_of_range};
 use crate::CallContext;
 use crate::compare;
-use crate::types::calendar::{
-    self, Fields, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, days_in_month,
-};
+use crate::types::calendar::{self, Fields, MICROS_PER_DAY, days_in_month};
 use crate::types::datetime::{local_fields, moment_of};
 use crate::types::zone::Zone;
 use crate::value::{Date, Time, TimeTz, Timestamp, TimestampTz};
@@ -39,11 +37,11 @@ fn add_months(fields: &mut Fields, months: i32) -> SqlResult<()> {
 }
 
 fn add_days(fields: &mut Fields, days: i32) -> SqlResult<()> {
-    let julian = calendar::date2j(fields.year, fields.month, fields.day)
+    let julian = calendar::julian_day(fields.year, fields.month, fields.day)
         .checked_add(days)
         .filter(|julian| *julian >= 0)
         .ok_or_else(|| out_of_range("timestamp"))?;
-    (fields.year, fields.month, fields.day) = calendar::j2date(julian);
+    (fields.year, fields.month, fields.day) = calendar::date_of_julian(julian);
     Ok(())
 }
 
@@ -192,39 +190,21 @@ pub fn zoned_time_minus(time: TimeTz, span: Interval) -> TimeTz {
     TimeTz(wrap(time.0 - span.micros % MICROS_PER_DAY), time.1)
 }
 
-/// age: years, months, days and time between two local times.
+/// age: the months between two local times, and the rest as days and time.
 fn age_of(a: &Fields, b: &Fields, is_negative: bool) -> SqlResult<Interval> {
-    let sign = if is_negative { -1 } else { 1 };
-    let mut micros = i64::from(sign)
-        * (i64::from(a.micros - b.micros)
-            + i64::from(a.second - b.second) * MICROS_PER_SECOND
-            + i64::from(a.minute - b.minute) * MICROS_PER_MINUTE
-            + i64::from(a.hour - b.hour) * MICROS_PER_HOUR);
-    let mut days = sign * (a.day - b.day);
-    let mut months = sign * (a.month - b.month);
-    let mut years = sign * (a.year - b.year);
-    while micros < 0 {
-        micros += MICROS_PER_DAY;
-        days -= 1;
+    if is_negative {
+        return interval::negate(age_of(b, a, false)?);
     }
-    // The month that lends its days is that of the earlier time.
-    let lender = if is_negative { a } else { b };
-    while days < 0 {
-        days += days_in_month(lender.year, lender.month);
-        months -= 1;
-    }
-    while months < 0 {
-        months += 12;
-        years -= 1;
-    }
-    let months = years
-        .checked_mul(12)
-        .and_then(|years| years.checked_add(months))
-        .ok_or_else(|| out_of_range("interval"))?;
-    Ok(Interval {
-        months: sign * months,
-        days: sign * days,
-        micros: i64::from(sign) * micros,
+    let month_number = |fields: &Fields| fields.year * 12 + fields.month;
+    let into_month = |fields: &Fields| i64::from(fields.day) * MICROS_PER_DAY + calendar::micros_of_time(fields);
+    // An incomplete month has the length of the month of the earlier time.
+    let month = i64::from(days_in_month(b.year, b.month)) * MICROS_PER_DAY;
+    let rest = into_month(a) - into_month(b);
+    let is_incomplete = rest < 0;
+    interval::justify_hours(Interval {
+        months: month_number(a) - month_number(b) - i32::from(is_incomplete),
+        days: 0,
+        micros: if is_incomplete { rest + month } else { rest },
     })
 }
 

@@ -7,6 +7,9 @@ use crate::integer::division_by_zero;
 use crate::types::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, SECONDS_PER_DAY};
 use crate::{SqlError, SqlResult};
 
+/// The length of a month wherever an interval has no date to count from.
+const DAYS_PER_MONTH: i64 = 30;
+
 fn overflow() -> SqlError {
     out_of_range("interval")
 }
@@ -34,41 +37,48 @@ pub fn negate(a: Interval) -> SqlResult<Interval> {
     subtract(Interval::default(), a)
 }
 
-/// Rounds to microseconds, so that products of decimal fractions come out whole.
-fn round_micros(value: f64) -> f64 {
-    (value * 1_000_000.0).round_ties_even() / 1_000_000.0
+/// Rounds to six decimals, so that products of decimal fractions come out whole.
+fn to_millionths(value: f64) -> f64 {
+    (value * 1e6).round_ties_even() / 1e6
 }
 
-fn whole(value: f64) -> SqlResult<i32> {
-    if value.is_nan() || value > f64::from(i32::MAX) || value < f64::from(i32::MIN) {
-        return Err(overflow());
-    }
-    Ok(value as i32)
+/// A whole double as an integer.
+fn narrow<T: TryFrom<i128>>(value: f64) -> SqlResult<T> {
+    let whole = (!value.is_nan()).then(|| T::try_from(value as i128).ok());
+    whole.flatten().ok_or_else(overflow)
 }
 
-/// Scales each part; fractions of months become days of a month of 30, fractions of days become time.
+/// Scales each part on its own, and adds what the fractions of months and days come to.
 fn scale(a: Interval, by: impl Fn(f64) -> f64) -> SqlResult<Interval> {
-    let (month_product, day_product) = (by(f64::from(a.months)), by(f64::from(a.days)));
-    let months = whole(month_product)?;
-    let mut days = whole(day_product)?;
-    let month_days = round_micros((month_product - f64::from(months)) * 30.0);
-    let mut seconds =
-        round_micros((day_product - f64::from(days) + month_days - month_days.trunc()) * SECONDS_PER_DAY as f64);
-    if seconds.abs() >= SECONDS_PER_DAY as f64 {
-        let carry = (seconds / SECONDS_PER_DAY as f64) as i32;
-        days = days.checked_add(carry).ok_or_else(overflow)?;
-        seconds -= f64::from(carry) * SECONDS_PER_DAY as f64;
-    }
-    days = days.checked_add(month_days as i32).ok_or_else(overflow)?;
-    let micros = (by(a.micros as f64) + seconds * MICROS_PER_SECOND as f64).round_ties_even();
-    if micros.is_nan() || !(-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&micros) {
-        return Err(overflow());
-    }
-    Ok(Interval {
-        months,
-        days,
-        micros: micros as i64,
-    })
+    let (months, days) = (by(a.months.into()), by(a.days.into()));
+    let (spilled_days, spilled_micros) = spill(months.fract(), days.fract());
+    let in_range = |part: f64| narrow::<i32>(part.floor()).and_then(|_| narrow(part.trunc()));
+    let scaled = Interval {
+        months: in_range(months)?,
+        days: in_range(days)?,
+        micros: narrow((by(a.micros as f64) + spilled_micros).round_ties_even())?,
+    };
+    let days = narrow(spilled_days)?;
+    add(
+        scaled,
+        Interval {
+            days,
+            ..Interval::default()
+        },
+    )
+}
+
+/// Whole days and microseconds of a fraction of a month (of 30 days) and a fraction of a day.
+///
+/// Both roundings show in results: a seventh of a month is `4 days 06:51:25.6896`, not `06:51:25.714286`.
+fn spill(of_month: f64, of_day: f64) -> (f64, f64) {
+    const DAY: f64 = SECONDS_PER_DAY as f64;
+    let days = to_millionths(of_month * DAYS_PER_MONTH as f64);
+    let seconds = to_millionths((of_day + days - days.trunc()) * DAY);
+    (
+        days.trunc() + (seconds / DAY).trunc(),
+        seconds % DAY * MICROS_PER_SECOND as f64,
+    )
 }
 
 /// a × factor
@@ -84,72 +94,41 @@ pub fn divide(a: Interval, factor: f64) -> SqlResult<Interval> {
     scale(a, |part| part / factor)
 }
 
-/// Gives day and time the same sign.
-fn align_time(a: &mut Interval) {
-    if a.days > 0 && a.micros < 0 {
-        a.micros += MICROS_PER_DAY;
-        a.days -= 1;
-    } else if a.days < 0 && a.micros > 0 {
-        a.micros -= MICROS_PER_DAY;
-        a.days += 1;
-    }
+/// Redistributes a count of a large unit and a count of a small one, so that the small one is less than `ratio` and
+/// both have the same sign.
+fn carry(large: i32, small: i128, ratio: i64) -> SqlResult<(i32, i64)> {
+    let ratio = i128::from(ratio);
+    let total = i128::from(large) * ratio + small;
+    let large = i32::try_from(total / ratio).map_err(|_| overflow())?;
+    Ok((large, (total % ratio) as i64))
 }
 
 /// Whole days of the time become days.
 pub fn justify_hours(a: Interval) -> SqlResult<Interval> {
-    let days = a
-        .days
-        .checked_add((a.micros / MICROS_PER_DAY) as i32)
-        .ok_or_else(overflow)?;
-    let mut result = Interval {
-        months: a.months,
-        days,
-        micros: a.micros % MICROS_PER_DAY,
-    };
-    align_time(&mut result);
-    Ok(result)
+    let (days, micros) = carry(a.days, a.micros.into(), MICROS_PER_DAY)?;
+    Ok(Interval { days, micros, ..a })
 }
 
 /// Every 30 days become a month.
 pub fn justify_days(a: Interval) -> SqlResult<Interval> {
-    let months = a.months.checked_add(a.days / 30).ok_or_else(overflow)?;
-    let mut result = Interval {
-        months,
-        days: a.days % 30,
-        micros: a.micros,
-    };
-    if result.months > 0 && result.days < 0 {
-        result.days += 30;
-        result.months -= 1;
-    } else if result.months < 0 && result.days > 0 {
-        result.days -= 30;
-        result.months += 1;
-    }
-    Ok(result)
+    let (months, days) = carry(a.months, a.days.into(), DAYS_PER_MONTH)?;
+    let days = days as i32;
+    Ok(Interval { months, days, ..a })
 }
 
 /// Both, and one sign for all parts.
 pub fn justify(a: Interval) -> SqlResult<Interval> {
-    let mut result = a;
-    // Days that would overflow when the time's days are added are moved to months before.
-    if result.days > 0 && result.micros > 0 || result.days < 0 && result.micros < 0 {
-        result.months = result.months.checked_add(result.days / 30).ok_or_else(overflow)?;
-        result.days %= 30;
-    }
-    result.days = result
-        .days
-        .checked_add((result.micros / MICROS_PER_DAY) as i32)
-        .ok_or_else(overflow)?;
-    result.micros %= MICROS_PER_DAY;
-    result.months = result.months.checked_add(result.days / 30).ok_or_else(overflow)?;
-    result.days %= 30;
-    if result.months > 0 && (result.days < 0 || result.days == 0 && result.micros < 0) {
-        result.days += 30;
-        result.months -= 1;
-    } else if result.months < 0 && (result.days > 0 || result.days == 0 && result.micros > 0) {
-        result.days -= 30;
-        result.months += 1;
-    }
-    align_time(&mut result);
-    Ok(result)
+    // The whole days alone must leave the months in range, even if the rest of the time would take one back.
+    carry(
+        a.months,
+        i128::from(a.days) + i128::from(a.micros / MICROS_PER_DAY),
+        DAYS_PER_MONTH,
+    )?;
+    let below_month = i128::from(a.days) * i128::from(MICROS_PER_DAY) + i128::from(a.micros);
+    let (months, micros) = carry(a.months, below_month, DAYS_PER_MONTH * MICROS_PER_DAY)?;
+    justify_hours(Interval {
+        months,
+        days: 0,
+        micros,
+    })
 }

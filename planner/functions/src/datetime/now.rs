@@ -48,7 +48,7 @@ pub fn time_of_day(context: &mut CallContext<'_>) -> String {
     let style = context.session.style();
     let moment = style.zone.at_utc(calendar::unix_seconds(now));
     let (fields, _) = local_fields(now, &style.zone);
-    let weekday = calendar::day_of_week(calendar::date2j(fields.year, fields.month, fields.day));
+    let weekday = calendar::day_of_week(calendar::julian_day(fields.year, fields.month, fields.day));
     let mut out = String::new();
     let _ = write!(
         out,

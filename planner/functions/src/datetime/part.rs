@@ -91,9 +91,7 @@ pub fn not_recognized(unit: &str, type_name: &str) -> SqlError {
 
 /// Finds a unit, or says that it is none.
 pub fn unit_of(name: &str, type_name: &str) -> SqlResult<Unit> {
-    token::unit(name)
-        .filter(|unit| *unit != Unit::Time)
-        .ok_or_else(|| not_recognized(name, type_name))
+    token::unit(name).ok_or_else(|| not_recognized(name, type_name))
 }
 
 /// Years count from 1 BC backwards without a year 0.
@@ -101,13 +99,9 @@ fn no_year_zero(year: i32) -> i64 {
     i64::from(if year > 0 { year } else { year - 1 })
 }
 
+/// The number of a century or millennium. The first begins with the year 1, and the one before it is -1.
 fn period(year: i32, length: i32) -> i64 {
-    let (year, length) = (i64::from(year), i64::from(length));
-    if year > 0 {
-        (year + length - 1) / length
-    } else {
-        -((length - 1 - (year - 1)) / length)
-    }
+    no_year_zero((year - 1).div_euclid(length) + 1)
 }
 
 /// Parts of a date that do not depend on the time of day; `None` for other units.
@@ -119,12 +113,12 @@ fn date_part(unit: Unit, fields: &Fields) -> Option<i64> {
         Unit::Quarter => i64::from((month - 1) / 3 + 1),
         Unit::Week => i64::from(calendar::iso_week(year, month, day).0),
         Unit::Year => no_year_zero(year),
-        Unit::Decade => i64::from(if year >= 0 { year / 10 } else { -((8 - (year - 1)) / 10) }),
+        Unit::Decade => i64::from(year.div_euclid(10)),
         Unit::Century => period(year, 100),
         Unit::Millennium => period(year, 1000),
         Unit::IsoYear => no_year_zero(calendar::iso_week(year, month, day).1),
-        Unit::DayOfWeek => i64::from(calendar::day_of_week(calendar::date2j(year, month, day))),
-        Unit::IsoDayOfWeek => match calendar::day_of_week(calendar::date2j(year, month, day)) {
+        Unit::DayOfWeek => i64::from(calendar::day_of_week(calendar::julian_day(year, month, day))),
+        Unit::IsoDayOfWeek => match calendar::day_of_week(calendar::julian_day(year, month, day)) {
             0 => 7,
             weekday => i64::from(weekday),
         },
@@ -172,7 +166,7 @@ fn moment_part(unit: Unit, micros: i64, fields: &Fields) -> Option<Part> {
     }
     match unit {
         Unit::Julian => Some(Part::Julian(
-            calendar::date2j(fields.year, fields.month, fields.day),
+            calendar::julian_day(fields.year, fields.month, fields.day),
             calendar::micros_of_time(fields),
         )),
         Unit::Epoch => Some(epoch(micros)),
@@ -239,7 +233,7 @@ pub fn of_date(name: &str, value: Date) -> SqlResult<Part> {
         ..Fields::default()
     };
     Ok(Part::Whole(match unit {
-        Unit::Julian => i64::from(calendar::date2j(year, month, day)),
+        Unit::Julian => i64::from(calendar::julian_day(year, month, day)),
         Unit::Epoch => i64::from(value.0) * SECONDS_PER_DAY + EPOCH_DIFFERENCE_SECONDS,
         _ => date_part(unit, &fields).unwrap_or(0),
     }))
@@ -286,10 +280,13 @@ pub fn of_interval(name: &str, value: Interval) -> SqlResult<Part> {
         Unit::Century => Part::Whole(i64::from(years / 100)),
         Unit::Millennium => Part::Whole(i64::from(years / 1000)),
         Unit::Epoch => {
-            // A year has 365.25 days and a month 30: counted in quarters of days.
-            let quarters = 1461 * i128::from(years) + 120 * i128::from(months) + 4 * i128::from(value.days);
-            let seconds = quarters * i128::from(SECONDS_PER_DAY / 4);
-            Part::Scaled(seconds * i128::from(MICROS_PER_SECOND) + i128::from(value.micros), 6)
+            // A year has 365.25 days and a month 30.
+            let days = 365 * i128::from(years) + 30 * i128::from(months) + i128::from(value.days);
+            let hours = 24 * days + 6 * i128::from(years);
+            Part::Scaled(
+                hours * i128::from(calendar::MICROS_PER_HOUR) + i128::from(value.micros),
+                6,
+            )
         }
         unit => clock_part(unit, &clock).ok_or_else(|| not_supported(name, "interval"))?,
     })

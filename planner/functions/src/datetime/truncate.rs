@@ -6,9 +6,9 @@ use super::out_of_range;
 use super::part::{not_recognized, not_supported};
 use super::zone::zone_of;
 use crate::CallContext;
-use crate::types::calendar::{self, Fields, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use crate::types::calendar::{self, MICROS_PER_DAY, MICROS_PER_SECOND, POSTGRES_EPOCH_JULIAN};
 use crate::types::datetime::token::{IntervalWord, Unit, interval_word};
-use crate::types::datetime::{local_fields, moment_of};
+use crate::types::datetime::{interval::truncate, timestamp_to_moment};
 use crate::types::zone::Zone;
 use crate::value::{Timestamp, TimestampTz};
 use crate::{SqlError, SqlResult, SqlState};
@@ -21,79 +21,29 @@ fn unit_of(name: &str, type_name: &str) -> SqlResult<Unit> {
     }
 }
 
-/// Cuts fields to a unit. `None` if there is no such cut; else whether the date may have changed its offset.
-fn truncate_fields(fields: &mut Fields, unit: Unit) -> Option<bool> {
-    let year = fields.year;
-    match unit {
-        Unit::Week => {
-            let (week, iso_year) = calendar::iso_week(year, fields.month, fields.day);
-            let monday = calendar::iso_week_julian(iso_year, week);
-            (fields.year, fields.month, fields.day) = calendar::j2date(monday);
-        }
-        Unit::Millennium => {
-            fields.year = if year > 0 {
-                (year + 999) / 1000 * 1000 - 999
-            } else {
-                -((999 - (year - 1)) / 1000) * 1000 + 1
-            };
-        }
-        Unit::Century => {
-            fields.year = if year > 0 {
-                (year + 99) / 100 * 100 - 99
-            } else {
-                -((99 - (year - 1)) / 100) * 100 + 1
-            };
-        }
-        Unit::Decade => {
-            fields.year = if year > 0 {
-                year / 10 * 10
-            } else {
-                -((8 - (year - 1)) / 10) * 10
-            }
-        }
-        Unit::Quarter => fields.month = 3 * ((fields.month - 1) / 3) + 1,
-        Unit::Year
-        | Unit::Month
-        | Unit::Day
-        | Unit::Hour
-        | Unit::Minute
-        | Unit::Second
-        | Unit::Millisecond
-        | Unit::Microsecond => {}
-        _ => return None,
+/// The start of the unit that a local time lies in, in microseconds since 2000; `None` if the unit is no period.
+fn start_of(unit: Unit, local: i64) -> Option<i64> {
+    if let Some(length) = unit.micros() {
+        return Some(local - local.rem_euclid(length));
     }
-    // How much below the unit is cleared, from years to milliseconds.
-    let depth = match unit {
-        Unit::Millennium | Unit::Century | Unit::Decade | Unit::Year => 7,
-        Unit::Quarter | Unit::Month => 6,
-        Unit::Week | Unit::Day => 5,
-        Unit::Hour => 4,
-        Unit::Minute => 3,
-        Unit::Second => 2,
-        Unit::Millisecond => 1,
-        _ => 0,
+    let today = local.div_euclid(MICROS_PER_DAY);
+    let first_day = match unit {
+        Unit::Day => today,
+        Unit::Week => calendar::monday_of(today),
+        _ => {
+            // Decades begin with the year 0, centuries and millennia with the year 1.
+            let origin = i32::from(matches!(unit, Unit::Century | Unit::Millennium));
+            let (year, month, _) = calendar::date_of(today as i32);
+            let months = (year - origin) * 12 + month - 1;
+            let julian = calendar::julian_day(origin, 1 + months - months.rem_euclid(unit.months()?), 1);
+            i64::from(julian - POSTGRES_EPOCH_JULIAN)
+        }
     };
-    if depth >= 7 {
-        fields.month = 1;
-    }
-    if depth >= 6 {
-        fields.day = 1;
-    }
-    if depth >= 5 {
-        fields.hour = 0;
-    }
-    if depth >= 4 {
-        fields.minute = 0;
-    }
-    if depth >= 3 {
-        fields.second = 0;
-    }
-    if depth >= 2 {
-        fields.micros = 0;
-    } else if depth == 1 {
-        fields.micros = fields.micros / 1000 * 1000;
-    }
-    Some(depth >= 5)
+    Some(first_day * MICROS_PER_DAY)
+}
+
+fn in_range(micros: i64) -> Option<i64> {
+    calendar::is_valid_timestamp(micros).then_some(micros)
 }
 
 pub fn timestamp(name: &str, value: Timestamp) -> SqlResult<Timestamp> {
@@ -101,12 +51,8 @@ pub fn timestamp(name: &str, value: Timestamp) -> SqlResult<Timestamp> {
     if value.0 == i64::MAX || value.0 == i64::MIN {
         return Ok(value);
     }
-    let unit = unit_of(name, TYPE)?;
-    let mut fields = calendar::fields_of(value.0);
-    truncate_fields(&mut fields, unit).ok_or_else(|| not_supported(name, TYPE))?;
-    calendar::timestamp_of(&fields, 0)
-        .map(Timestamp)
-        .ok_or_else(|| out_of_range("timestamp"))
+    let start = start_of(unit_of(name, TYPE)?, value.0).ok_or_else(|| not_supported(name, TYPE))?;
+    in_range(start).map(Timestamp).ok_or_else(|| out_of_range("timestamp"))
 }
 
 fn in_zone(name: &str, value: TimestampTz, zone: &Zone) -> SqlResult<TimestampTz> {
@@ -115,13 +61,12 @@ fn in_zone(name: &str, value: TimestampTz, zone: &Zone) -> SqlResult<TimestampTz
         return Ok(value);
     }
     let unit = unit_of(name, TYPE)?;
-    let (mut fields, west) = local_fields(value.0, zone);
-    let may_move = truncate_fields(&mut fields, unit).ok_or_else(|| not_supported(name, TYPE))?;
+    let west = i64::from(zone.west_at_utc(calendar::unix_seconds(value.0))) * MICROS_PER_SECOND;
+    let start = start_of(unit, value.0 - west).ok_or_else(|| not_supported(name, TYPE))?;
     // Below a day the offset stays that of the value, so that the hour a transition repeats is not confused.
-    let found = if may_move {
-        moment_of(&fields, zone)
-    } else {
-        calendar::timestamp_of(&fields, west)
+    let found = match unit.micros() {
+        Some(_) => in_range(start + west),
+        None => in_range(start).and_then(|start| timestamp_to_moment(start, zone)),
     };
     found.map(TimestampTz).ok_or_else(|| out_of_range("timestamp"))
 }
@@ -136,32 +81,9 @@ pub fn moment_in_zone(name: &str, value: TimestampTz, zone: &str) -> SqlResult<T
 
 pub fn interval(name: &str, value: Interval) -> SqlResult<Interval> {
     let unit = unit_of(name, "interval")?;
-    let months = |length: i32| Interval {
-        months: value.months / length * length,
-        days: 0,
-        micros: 0,
-    };
-    let micros = |length: i64| Interval {
-        micros: value.micros / length * length,
-        ..value
-    };
-    Ok(match unit {
-        Unit::Millennium => months(12_000),
-        Unit::Century => months(1200),
-        Unit::Decade => months(120),
-        Unit::Year => months(12),
-        Unit::Quarter => months(3),
-        Unit::Month => months(1),
-        Unit::Day => Interval { micros: 0, ..value },
-        Unit::Hour => micros(MICROS_PER_HOUR),
-        Unit::Minute => micros(MICROS_PER_MINUTE),
-        Unit::Second => micros(MICROS_PER_SECOND),
-        Unit::Millisecond => micros(1000),
-        Unit::Microsecond => value,
-        Unit::Week => {
-            return Err(not_supported(name, "interval").detail("Months usually have fractional weeks."));
-        }
-        _ => return Err(not_supported(name, "interval")),
+    truncate(value, unit).ok_or_else(|| match unit {
+        Unit::Week => not_supported(name, "interval").detail("Months usually have fractional weeks."),
+        _ => not_supported(name, "interval"),
     })
 }
 

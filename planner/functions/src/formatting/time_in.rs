@@ -5,7 +5,7 @@ use super::time_out::{DAYS, MONTHS};
 use super::time_pattern::{Calendar, Field, Key, Part, is_separator, parse};
 use crate::CallContext;
 use crate::datetime::out_of_range;
-use crate::types::calendar::{self, Fields, days_in_month, is_leap};
+use crate::types::calendar::{self, Fields, days_in_month};
 use crate::types::datetime::Fault;
 use crate::types::datetime::decode::offset_at;
 use crate::types::modifier::round_timestamp;
@@ -434,7 +434,7 @@ impl Read {
         self.set_time(&mut fields)?;
         let (mut has_year, mut has_month, mut has_day) = (self.set_year(&mut fields), false, false);
         if self.julian != 0 {
-            (fields.year, fields.month, fields.day) = calendar::j2date(self.julian);
+            (fields.year, fields.month, fields.day) = calendar::date_of_julian(self.julian);
             (has_year, has_month, has_day) = (true, true, true);
         }
         let is_iso = self.calendar == Some(Calendar::IsoWeek);
@@ -447,7 +447,7 @@ impl Read {
                     1 => 6,
                     day => day - 2,
                 };
-                (fields.year, fields.month, fields.day) = calendar::j2date(monday.wrapping_add(offset));
+                (fields.year, fields.month, fields.day) = calendar::date_of_julian(monday.wrapping_add(offset));
                 (has_year, has_month, has_day) = (true, true, true);
             } else {
                 self.year_day = (self.week - 1).wrapping_mul(7).wrapping_add(1);
@@ -470,7 +470,7 @@ impl Read {
             }
             if is_iso {
                 let before = calendar::iso_week_julian(fields.year, 1) - 1;
-                (fields.year, fields.month, fields.day) = calendar::j2date(before.wrapping_add(self.year_day));
+                (fields.year, fields.month, fields.day) = calendar::date_of_julian(before.wrapping_add(self.year_day));
                 has_year = true;
             } else {
                 self.set_day_of_year(&mut fields);
@@ -572,7 +572,7 @@ impl Read {
     }
 
     fn set_day_of_year(&self, fields: &mut Fields) {
-        let lengths = calendar::MONTH_DAYS[usize::from(is_leap(fields.year))];
+        let lengths = (1..=12).map(|month| days_in_month(fields.year, month));
         let mut day = self.year_day;
         let mut month = 1;
         for length in lengths {

@@ -64,7 +64,7 @@ fn of_fields(fields: calendar::Fields, zone: Option<(i32, String)>) -> Moment {
         second: i64::from(fields.second),
         micros: i64::from(fields.micros),
         year_day: calendar::day_of_year(fields.year, fields.month, fields.day),
-        week_day: calendar::day_of_week(calendar::date2j(fields.year, fields.month, fields.day)),
+        week_day: calendar::day_of_week(calendar::julian_day(fields.year, fields.month, fields.day)),
         is_interval: false,
         zone,
     }
@@ -249,7 +249,7 @@ impl Moment {
                 let (_, iso_year) = self.iso();
                 let first = calendar::iso_week_julian(iso_year, 1);
                 number(
-                    i64::from(calendar::date2j(self.year, self.month, self.day) - first + 1),
+                    i64::from(calendar::julian_day(self.year, self.month, self.day) - first + 1),
                     3,
                     out,
                 );
@@ -312,7 +312,7 @@ impl Moment {
                 let _ = write!(out, "{name:<width$}");
             }
             Key::WeekOfMonth => number(i64::from((self.day - 1) / 7 + 1), 0, out),
-            Key::Julian => number(i64::from(calendar::date2j(self.year, self.month, self.day)), 0, out),
+            Key::Julian => number(i64::from(calendar::julian_day(self.year, self.month, self.day)), 0, out),
         }
         Ok(())
     }

@@ -2,8 +2,7 @@
 
 use storage::Interval;
 
-use super::token::mask;
-use crate::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE};
+use super::token::Unit;
 use crate::modifier::SECONDS_PRECISION_MAX;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -12,22 +11,30 @@ pub const FULL_RANGE: u32 = 0x7fff;
 /// No precision given.
 const FULL_PRECISION: i32 = 0xffff;
 
-const DAY_TO_HOUR: u32 = mask::DAY | mask::HOUR;
-const DAY_TO_MINUTE: u32 = DAY_TO_HOUR | mask::MINUTE;
-const DAY_TO_SECOND: u32 = DAY_TO_MINUTE | mask::SECOND;
-const HOUR_TO_MINUTE: u32 = mask::HOUR | mask::MINUTE;
-const HOUR_TO_SECOND: u32 = HOUR_TO_MINUTE | mask::SECOND;
-const MINUTE_TO_SECOND: u32 = mask::MINUTE | mask::SECOND;
-const YEAR_TO_MONTH: u32 = mask::YEAR | mask::MONTH;
+// Clients see modifiers in row descriptions and in `pg_attribute`, so the bit of each field is part of the protocol.
+const MONTH: u32 = 0x0002;
+const YEAR: u32 = 0x0004;
+const DAY: u32 = 0x0008;
+const HOUR: u32 = 0x0400;
+const MINUTE: u32 = 0x0800;
+const SECOND: u32 = 0x1000;
+
+const DAY_TO_HOUR: u32 = DAY | HOUR;
+const DAY_TO_MINUTE: u32 = DAY_TO_HOUR | MINUTE;
+const DAY_TO_SECOND: u32 = DAY_TO_MINUTE | SECOND;
+const HOUR_TO_MINUTE: u32 = HOUR | MINUTE;
+const HOUR_TO_SECOND: u32 = HOUR_TO_MINUTE | SECOND;
+const MINUTE_TO_SECOND: u32 = MINUTE | SECOND;
+const YEAR_TO_MONTH: u32 = YEAR | MONTH;
 
 /// Field ranges a modifier may name, with their spelling.
 const RANGES: [(u32, &str); 14] = [
-    (mask::YEAR, " year"),
-    (mask::MONTH, " month"),
-    (mask::DAY, " day"),
-    (mask::HOUR, " hour"),
-    (mask::MINUTE, " minute"),
-    (mask::SECOND, " second"),
+    (YEAR, " year"),
+    (MONTH, " month"),
+    (DAY, " day"),
+    (HOUR, " hour"),
+    (MINUTE, " minute"),
+    (SECOND, " second"),
     (YEAR_TO_MONTH, " year to month"),
     (DAY_TO_HOUR, " day to hour"),
     (DAY_TO_MINUTE, " day to minute"),
@@ -44,6 +51,42 @@ pub fn range_of(modifier: i32) -> u32 {
         FULL_RANGE
     } else {
         (modifier >> 16) as u32 & FULL_RANGE
+    }
+}
+
+/// The smallest field that a modifier allows.
+pub(super) fn last_field(modifier: i32) -> Unit {
+    let ascending = [
+        (SECOND, Unit::Second),
+        (MINUTE, Unit::Minute),
+        (HOUR, Unit::Hour),
+        (DAY, Unit::Day),
+        (MONTH, Unit::Month),
+        (YEAR, Unit::Year),
+    ];
+    let found = ascending.iter().find(|(field, _)| range_of(modifier) & field != 0);
+    found.map_or(Unit::Second, |(_, unit)| *unit)
+}
+
+/// Whether a modifier is `minute to second`, under which `1:30` is 90 seconds.
+pub(super) fn is_minute_to_second(modifier: i32) -> bool {
+    range_of(modifier) == MINUTE_TO_SECOND
+}
+
+/// An interval without the fields below a unit; `None` for a unit that is no whole number of one of its three parts.
+pub fn truncate(value: Interval, unit: Unit) -> Option<Interval> {
+    let months = |length: i32| Interval {
+        months: value.months / length * length,
+        days: 0,
+        micros: 0,
+    };
+    let micros = |length: i64| Interval {
+        micros: value.micros / length * length,
+        ..value
+    };
+    match unit {
+        Unit::Day => Some(Interval { micros: 0, ..value }),
+        _ => unit.months().map(months).or(unit.micros().map(micros)),
     }
 }
 
@@ -101,27 +144,9 @@ pub fn fit(mut value: Interval, modifier: i32) -> SqlResult<Interval> {
     if modifier < 0 {
         return Ok(value);
     }
-    match range_of(modifier) {
-        mask::YEAR => {
-            value = Interval {
-                months: value.months / 12 * 12,
-                days: 0,
-                micros: 0,
-            }
-        }
-        mask::MONTH | YEAR_TO_MONTH => {
-            value = Interval {
-                months: value.months,
-                days: 0,
-                micros: 0,
-            }
-        }
-        mask::DAY => value.micros = 0,
-        mask::HOUR | DAY_TO_HOUR => value.micros = value.micros / MICROS_PER_HOUR * MICROS_PER_HOUR,
-        mask::MINUTE | DAY_TO_MINUTE | HOUR_TO_MINUTE => {
-            value.micros = value.micros / MICROS_PER_MINUTE * MICROS_PER_MINUTE;
-        }
-        _ => {}
+    let last = last_field(modifier);
+    if last != Unit::Second {
+        value = truncate(value, last).expect("every field of a modifier has a length");
     }
     let precision = modifier & 0xffff;
     if precision < SECONDS_PRECISION_MAX {

@@ -1,30 +1,39 @@
-//! Dates, times and intervals as text: PostgreSQL's `datetime.c`, field by field.
+//! Dates, times and intervals as text.
 //!
 //! ```text
-//!   text ─ scan ─► fields (number, date, time, zone, word) ─ decode ─► calendar::Fields + zone ─► datum
-//!                                      └ interval_in ─► Interval
+//!   text ─┬─ iso: fixed positions ────────────────────────┐
+//!         └─ lexer ─► tokens ─ literal ─► typed slots ─ decode ─► calendar::Fields + zone ─► datum
+//!                        │        └ layout: which number is year, month, day
+//!                        └ interval_in ─► terms ─┬─ span: their sum ─► Interval
+//!   text ─ duration: ISO 8601 ───────────────────┘
 //! ```
-//! The order in which ambiguous fields are read is the behaviour people rely on, so these files follow the original's
-//! decisions one by one, and its masks (`YEAR | MONTH | DAY`) by name.
+//! The accepted forms are those of PostgreSQL's manual ("Date/Time Input", "Interval Input" and "Date/Time Input
+//! Interpretation") and of ISO 8601. Where the manual is silent, as on the error for a text with several faults, the
+//! answers of PostgreSQL 15 decide; `answers.tsv` records them.
 
 pub mod decode;
+mod duration;
 pub mod interval;
 mod interval_in;
 mod interval_out;
-mod number;
+mod iso;
+mod layout;
+mod lexer;
+mod literal;
+mod numeral;
 mod print;
-mod scan;
+mod span;
+#[cfg(test)]
+mod tests;
 pub mod token;
 
 use storage::{Datum, Interval};
 
-pub use decode::{CurrentTime, ZoneSpec};
+pub use decode::CurrentTime;
 pub use interval_out::write_interval;
 pub use print::{DAYS, MONTHS, write_date, write_time, write_time_zone, write_timestamp, write_timestamptz};
 
-use super::calendar::{
-    self, EPOCH_DIFFERENCE_SECONDS, Fields, MICROS_PER_SECOND, POSTGRES_EPOCH_JULIAN, is_valid_date, is_valid_julian,
-};
+use super::calendar::{self, EPOCH_DIFFERENCE_SECONDS, Fields, MICROS_PER_SECOND, POSTGRES_EPOCH_JULIAN};
 use super::style::Style;
 use crate::{SqlError, SqlResult, SqlState};
 use decode::Decoded;
@@ -98,20 +107,11 @@ fn overflow(what: &str, text: &str) -> SqlError {
 pub fn parse_date(text: &str, style: &Style, now: CurrentTime) -> SqlResult<i32> {
     match decode::date_and_time(text, style, now).map_err(|fault| fault.error(text, "date"))? {
         Decoded::Fields(fields, _) => {
-            if !is_valid_julian(fields.year, fields.month, fields.day) {
-                return Err(overflow("date", text));
-            }
-            let days = calendar::date2j(fields.year, fields.month, fields.day).wrapping_sub(POSTGRES_EPOCH_JULIAN);
-            if is_valid_date(days) {
-                Ok(days)
-            } else {
-                Err(overflow("date", text))
-            }
+            calendar::days_of(fields.year, fields.month, fields.day).ok_or_else(|| overflow("date", text))
         }
         Decoded::Epoch => Ok((calendar::UNIX_EPOCH_JULIAN as i32) - POSTGRES_EPOCH_JULIAN),
         Decoded::Infinity => Ok(i32::MAX),
         Decoded::NegativeInfinity => Ok(i32::MIN),
-        Decoded::TimeOnly => Err(Fault::Format.error(text, "date")),
     }
 }
 
@@ -138,7 +138,6 @@ fn parse_moment(text: &str, style: &Style, now: CurrentTime, with_zone: bool) ->
         Decoded::Epoch => Ok(-EPOCH_DIFFERENCE_SECONDS * MICROS_PER_SECOND),
         Decoded::Infinity => Ok(i64::MAX),
         Decoded::NegativeInfinity => Ok(i64::MIN),
-        Decoded::TimeOnly => Err(Fault::Format.error(text, type_name)),
     }
 }
 
@@ -157,7 +156,7 @@ pub fn parse_timetz(text: &str, style: &Style, now: CurrentTime) -> SqlResult<(i
 
 /// Reads an interval; the modifier says which field a bare number is.
 pub fn parse_interval(text: &str, style: &Style, modifier: i32) -> SqlResult<Interval> {
-    let value = interval_in::parse(text, style, interval::range_of(modifier)).map_err(|fault| {
+    let value = interval_in::parse(text, style.interval_format, modifier).map_err(|fault| {
         let fault = if fault == Fault::Field { Fault::Interval } else { fault };
         fault.error(text, "interval")
     })?;

@@ -1,4 +1,4 @@
-//! Dates and times as text (`EncodeDateTime` and its kin).
+//! Dates and times as text, in the four formats of `DateStyle`.
 
 use std::fmt::Write;
 
@@ -45,8 +45,12 @@ pub fn write_seconds(second: i32, micros: i32, out: &mut String) {
 /// Prints `.ffffff` without trailing zeros, or nothing.
 pub fn write_fraction(micros: i32, out: &mut String) {
     if micros != 0 {
-        let text = format!(".{:06}", micros.unsigned_abs());
-        out.push_str(text.trim_end_matches('0'));
+        out.push('.');
+        let micros = micros.abs();
+        two(micros / 10_000, out);
+        two(micros / 100, out);
+        two(micros, out);
+        out.truncate(out.trim_end_matches('0').len());
     }
 }
 
@@ -60,39 +64,25 @@ fn write_clock(fields: &Fields, out: &mut String) {
 
 /// Prints a date without its era.
 fn write_day(fields: &Fields, style: &Style, out: &mut String) {
-    let (month, day) = (fields.month, fields.day);
-    match style.date_format {
+    let (separator, is_day_first) = match style.date_format {
         DateFormat::Iso => {
             year(fields.year, out);
             out.push('-');
-            two(month, out);
+            two(fields.month, out);
             out.push('-');
-            two(day, out);
+            two(fields.day, out);
+            return;
         }
-        DateFormat::Sql => {
-            let is_day_first = style.date_order == DateOrder::Dmy;
-            two(if is_day_first { day } else { month }, out);
-            out.push('/');
-            two(if is_day_first { month } else { day }, out);
-            out.push('/');
-            year(fields.year, out);
-        }
-        DateFormat::German => {
-            two(day, out);
-            out.push('.');
-            two(month, out);
-            out.push('.');
-            year(fields.year, out);
-        }
-        DateFormat::Postgres => {
-            let is_day_first = style.date_order == DateOrder::Dmy;
-            two(if is_day_first { day } else { month }, out);
-            out.push('-');
-            two(if is_day_first { month } else { day }, out);
-            out.push('-');
-            year(fields.year, out);
-        }
+        DateFormat::German => ('.', true),
+        DateFormat::Sql => ('/', style.date_order == DateOrder::Dmy),
+        DateFormat::Postgres => ('-', style.date_order == DateOrder::Dmy),
+    };
+    let (month, day) = (fields.month, fields.day);
+    for value in if is_day_first { [day, month] } else { [month, day] } {
+        two(value, out);
+        out.push(separator);
     }
+    year(fields.year, out);
 }
 
 /// Prints a date.
@@ -175,7 +165,7 @@ fn write_moment(fields: &Fields, zone: Option<(i32, &str)>, style: &Style, out: 
 
 /// The traditional style: `Wed Dec 17 07:37:16 1997 PST`.
 fn write_postgres(fields: &Fields, zone: Option<(i32, &str)>, style: &Style, out: &mut String) {
-    let julian = calendar::date2j(fields.year, fields.month, fields.day);
+    let julian = calendar::julian_day(fields.year, fields.month, fields.day);
     out.push_str(DAYS[calendar::day_of_week(julian) as usize]);
     out.push(' ');
     let month = MONTHS[(fields.month - 1).rem_euclid(12) as usize];

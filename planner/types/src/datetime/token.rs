@@ -1,31 +1,6 @@
 //! Words of dates, times and intervals.
 
-/// Masks of fields already seen, named as in PostgreSQL.
-pub mod mask {
-    #![allow(missing_docs, reason = "each mask is the field of its name")]
-    pub const MONTH: u32 = 1 << 1;
-    pub const YEAR: u32 = 1 << 2;
-    pub const DAY: u32 = 1 << 3;
-    pub const ZONE: u32 = 1 << 5;
-    pub const DAYLIGHT_ZONE: u32 = 1 << 6;
-    pub const AM_PM: u32 = 1 << 9;
-    pub const HOUR: u32 = 1 << 10;
-    pub const MINUTE: u32 = 1 << 11;
-    pub const SECOND: u32 = 1 << 12;
-    pub const MILLISECOND: u32 = 1 << 13;
-    pub const MICROSECOND: u32 = 1 << 14;
-    pub const DAY_OF_YEAR: u32 = 1 << 15;
-    pub const DAY_OF_WEEK: u32 = 1 << 16;
-    pub const ERA: u32 = 1 << 18;
-    pub const WEEK: u32 = 1 << 24;
-    pub const DECADE: u32 = 1 << 25;
-    pub const CENTURY: u32 = 1 << 26;
-    pub const MILLENNIUM: u32 = 1 << 27;
-    pub const DAYLIGHT_MODIFIER: u32 = 1 << 28;
-    pub const DATE: u32 = YEAR | MONTH | DAY;
-    pub const ALL_SECONDS: u32 = SECOND | MILLISECOND | MICROSECOND;
-    pub const TIME: u32 = HOUR | MINUTE | ALL_SECONDS;
-}
+use crate::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 
 /// A unit of time, as `extract`, `date_trunc` and interval literals name them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +28,33 @@ pub enum Unit {
     Zone,
     ZoneHour,
     ZoneMinute,
-    /// The next number is a time of day (`t040506`).
-    Time,
+}
+
+impl Unit {
+    /// The length of a unit below a day.
+    pub fn micros(self) -> Option<i64> {
+        match self {
+            Unit::Microsecond => Some(1),
+            Unit::Millisecond => Some(1000),
+            Unit::Second => Some(MICROS_PER_SECOND),
+            Unit::Minute => Some(MICROS_PER_MINUTE),
+            Unit::Hour => Some(MICROS_PER_HOUR),
+            _ => None,
+        }
+    }
+
+    /// The length of a unit from a month up.
+    pub fn months(self) -> Option<i32> {
+        match self {
+            Unit::Month => Some(1),
+            Unit::Quarter => Some(3),
+            Unit::Year => Some(12),
+            Unit::Decade => Some(120),
+            Unit::Century => Some(1200),
+            Unit::Millennium => Some(12_000),
+            _ => None,
+        }
+    }
 }
 
 /// What a word of a date or time means.
@@ -77,7 +77,6 @@ pub enum Word {
     Zulu,
     Epoch,
     Infinity,
-    NegativeInfinity,
     /// `dst`: an hour of daylight saving time on top of the zone.
     DaylightModifier,
     /// Labels the next number.
@@ -86,23 +85,17 @@ pub enum Word {
     IsoTime,
 }
 
-/// Significant characters of a word (TOKMAXLEN).
+/// Significant characters of a word: `microseconds` and `microsecon` are the same unit.
 const TOKEN_BYTES_MAX: usize = 10;
 
 fn cut(word: &str) -> &str {
     word.get(..TOKEN_BYTES_MAX).unwrap_or(word)
 }
 
-/// Whether a word is in the core table.
-pub fn is_token(word: &str) -> bool {
-    lookup(word).is_some()
-}
-
 /// Looks up a word of a date or time, in lower case.
 pub fn lookup(word: &str) -> Option<Word> {
     use Word::{Ad, Am, Bc, DayOfWeek, Month, Pm};
     Some(match cut(word) {
-        "-infinity" => Word::NegativeInfinity,
         "infinity" => Word::Infinity,
         "epoch" => Word::Epoch,
         "now" => Word::Now,
@@ -158,15 +151,12 @@ pub enum IntervalWord {
     Unit(Unit),
     /// `ago`: the whole interval is negative.
     Ago,
-    /// Without meaning: `@`.
-    Ignored,
 }
 
 /// Looks up a word of an interval, in lower case; `extract` and `date_trunc` use the same units.
 pub fn interval_word(word: &str) -> Option<IntervalWord> {
     let unit = match cut(word) {
         "ago" => return Some(IntervalWord::Ago),
-        "@" => return Some(IntervalWord::Ignored),
         "microsecon" | "us" | "usec" | "usecond" | "useconds" | "usecs" => Unit::Microsecond,
         "millisecon" | "ms" | "msec" | "msecond" | "mseconds" | "msecs" => Unit::Millisecond,
         "s" | "sec" | "second" | "seconds" | "secs" => Unit::Second,
