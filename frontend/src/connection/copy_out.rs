@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use planner::catalog::{Relation, RelationKind};
 use planner::eval::SessionView;
-use planner::functions::quote_identifier;
+use planner::types::quote_ident;
 use planner::{SqlError, SqlResult, SqlState, Type};
 use txn::Transaction;
 
@@ -154,16 +154,16 @@ fn check_kind(relation: &Relation) -> SqlResult<()> {
 /// The query a table stands for: its columns but the generated ones.
 fn table_query(relation: &Relation, schema: Option<&str>, name: &str, columns: Option<&[String]>) -> String {
     let listed: Vec<String> = match columns {
-        Some(columns) => columns.iter().map(|column| quote_identifier(column)).collect(),
+        Some(columns) => columns.iter().map(|column| quote_ident(column)).collect(),
         None => relation
             .live_columns()
             .filter(|(_, column)| !column.generated)
-            .map(|(_, column)| quote_identifier(&column.name))
+            .map(|(_, column)| quote_ident(&column.name))
             .collect(),
     };
     let table = schema.map_or_else(
-        || quote_identifier(name),
-        |schema| format!("{}.{}", quote_identifier(schema), quote_identifier(name)),
+        || quote_ident(name),
+        |schema| format!("{}.{}", quote_ident(schema), quote_ident(name)),
     );
     // Rows of tables that inherit from it are not the table's own.
     let only = if relation.kind == RelationKind::Table {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use planner::cached::CacheCounts;
 use planner::catalog::{Catalog, PG_CATALOG, Relation, user_type};
 use planner::eval::{SessionFacts, SessionView};
-use planner::functions::quote_identifier;
+use planner::types::quote_ident;
 use planner::modify::Deferred;
 use planner::session::ExecutionSession;
 use planner::system::{Activity, AdvisoryLock, SettingInfo, signature};
@@ -222,8 +222,8 @@ impl SessionFacts for Shared {
         match kind {
             oid::REGTYPE if catalog.types.contains_key(&oid) => self.user_type_name(&catalog, oid),
             oid::REGCLASS | oid::REGTYPE => self.relation_name(&catalog, oid),
-            oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_identifier(&schema.name)),
-            oid::REGROLE => catalog.roles.get(&oid).map(|role| quote_identifier(&role.name)),
+            oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_ident(&schema.name)),
+            oid::REGROLE => catalog.roles.get(&oid).map(|role| quote_ident(&role.name)),
             oid::REGPROC => Some(signature::name(&catalog, self, catalog.routines.get(&oid)?)),
             oid::REGPROCEDURE => Some(signature::signature(&catalog, self, catalog.routines.get(&oid)?)),
             _ => None,
@@ -335,7 +335,7 @@ impl Shared {
     /// Name of a domain or enum, with its schema unless the search path finds it without.
     fn user_type_name(&self, catalog: &Catalog, oid: u32) -> Option<String> {
         let user = catalog.types.get(&oid)?;
-        let name = quote_identifier(&user.name);
+        let name = quote_ident(&user.name);
         if catalog
             .user_type(self, None, &user.name)
             .is_some_and(|found| found.id == oid)
@@ -343,7 +343,7 @@ impl Shared {
             return Some(name);
         }
         let schema = catalog.schemas.get(&user.schema)?;
-        Some(format!("{}.{name}", quote_identifier(&schema.name)))
+        Some(format!("{}.{name}", quote_ident(&schema.name)))
     }
 
     /// Name of a relation or index, with its schema unless the search path finds it without.
@@ -359,14 +359,14 @@ impl Shared {
             .get(&oid)
             .map(|relation| (relation.schema, relation.name.clone()));
         let (schema, name) = of_relation.or_else(of_index)?;
-        if self.object_oid(oid::REGCLASS, &quote_identifier(&name)) == Some(oid) {
-            return Some(quote_identifier(&name));
+        if self.object_oid(oid::REGCLASS, &quote_ident(&name)) == Some(oid) {
+            return Some(quote_ident(&name));
         }
         let schema = catalog.schemas.get(&schema)?;
         Some(format!(
             "{}.{}",
-            quote_identifier(&schema.name),
-            quote_identifier(&name)
+            quote_ident(&schema.name),
+            quote_ident(&name)
         ))
     }
 }

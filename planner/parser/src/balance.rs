@@ -1,10 +1,11 @@
 //! Balance: long chains of operators as shallow trees, and a bound on those that cannot be cut.
 
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
 use super::forms;
 use crate::SqlResult;
+use crate::types::keywords;
 
 /// Most operators in a row at one level of nesting, AND and OR not counted: the tree is as deep as there are.
 const CHAIN_MAX: usize = 3000;
@@ -123,7 +124,7 @@ pub(super) fn balance(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
                     levels[depth].starts.push(i + 1);
                 }
                 // Anything with a grammar of its own ends the chain: what stands before and behind is not one expression.
-                keyword if forms::is_reserved(keyword) && !plain_inside_operand(keyword) => {
+                _ if keywords::is_reserved(&word.value.to_ascii_lowercase()) && !plain_inside_operand(word) => {
                     close_chain(&mut levels[depth], i, &mut opens, &mut closes);
                     levels[depth].starts.push(i + 1);
                     between[depth] = false;
@@ -163,10 +164,11 @@ pub(super) fn balance(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 }
 
 /// Reserved words that stand inside an operand of AND or OR.
-fn plain_inside_operand(keyword: Keyword) -> bool {
+fn plain_inside_operand(word: &Word) -> bool {
     use Keyword as K;
-    matches!(
-        keyword,
+    // sqlparser has no keyword for ISNULL.
+    word.value == "isnull" || matches!(
+        word.keyword,
         K::NOT
             | K::NULL
             | K::TRUE

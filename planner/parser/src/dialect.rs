@@ -18,6 +18,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token};
 
 use super::{forms, infix, special};
+use crate::types::keywords;
 
 /// Precedence of unary minus: above COLLATE, below subscripts.
 const UNARY_MINUS: u8 = 125;
@@ -295,6 +296,7 @@ fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
         }
         Token::Word(word) => {
             let quoted = word.quote_style.is_some();
+            let is_reserved = !quoted && keywords::is_reserved(&word.value);
             let keyword = if quoted { Keyword::NoKeyword } else { word.keyword };
             match keyword {
                 Keyword::TRUE | Keyword::FALSE | Keyword::NULL => {
@@ -319,7 +321,7 @@ fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
                     // `numeric(5, 2) '1.5'` starts like a call.
                     special::call_or_typed_string(parser, name).map(Some)
                 }
-                _ if plain && !forms::is_reserved(keyword) => {
+                _ if plain && !is_reserved => {
                     let Token::Word(word) = parser.next_token().token else {
                         return Ok(None);
                     };

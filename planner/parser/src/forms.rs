@@ -24,7 +24,6 @@ use sqlparser::ast::{
     BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectName,
     ObjectNamePart,
 };
-use sqlparser::keywords::Keyword;
 use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::{Span, Token};
 
@@ -203,109 +202,4 @@ pub fn binary_operator_name(op: &BinaryOperator) -> Option<&str> {
         B::Custom(name) => name,
         _ => return None,
     })
-}
-
-/// Words that PostgreSQL does not accept as a column name.
-pub(crate) fn is_reserved(keyword: Keyword) -> bool {
-    use Keyword as K;
-    matches!(
-        keyword,
-        K::ALL
-            | K::ANALYZE
-            | K::AND
-            | K::ANY
-            | K::ARRAY
-            | K::AS
-            | K::ASC
-            | K::ASYMMETRIC
-            | K::AUTHORIZATION
-            | K::BINARY
-            | K::BOTH
-            | K::CASE
-            | K::CAST
-            | K::CHECK
-            | K::COLLATE
-            | K::COLLATION
-            | K::COLUMN
-            | K::CONCURRENTLY
-            | K::CONSTRAINT
-            | K::CREATE
-            | K::CROSS
-            | K::CURRENT_CATALOG
-            | K::CURRENT_DATE
-            | K::CURRENT_ROLE
-            | K::CURRENT_SCHEMA
-            | K::CURRENT_TIME
-            | K::CURRENT_TIMESTAMP
-            | K::CURRENT_USER
-            | K::DEFERRABLE
-            | K::DESC
-            | K::DISTINCT
-            | K::DO
-            | K::ELSE
-            | K::END
-            | K::EXCEPT
-            | K::FALSE
-            | K::FETCH
-            | K::FOR
-            | K::FOREIGN
-            | K::FREEZE
-            | K::FROM
-            | K::FULL
-            | K::GRANT
-            | K::GROUP
-            | K::HAVING
-            | K::ILIKE
-            | K::IN
-            | K::INITIALLY
-            | K::INNER
-            | K::INTERSECT
-            | K::INTO
-            | K::IS
-            | K::JOIN
-            | K::LATERAL
-            | K::LEADING
-            | K::LEFT
-            | K::LIKE
-            | K::LIMIT
-            | K::LOCALTIME
-            | K::LOCALTIMESTAMP
-            | K::NATURAL
-            | K::NOT
-            | K::NOTNULL
-            | K::NULL
-            | K::OFFSET
-            | K::ON
-            | K::ONLY
-            | K::OR
-            | K::ORDER
-            | K::OUTER
-            | K::OVERLAPS
-            | K::PLACING
-            | K::PRIMARY
-            | K::REFERENCES
-            | K::RETURNING
-            | K::RIGHT
-            | K::SELECT
-            | K::SESSION_USER
-            | K::SIMILAR
-            | K::SOME
-            | K::SYMMETRIC
-            | K::TABLE
-            | K::TABLESAMPLE
-            | K::THEN
-            | K::TO
-            | K::TRAILING
-            | K::TRUE
-            | K::UNION
-            | K::UNIQUE
-            | K::USER
-            | K::USING
-            | K::VARIADIC
-            | K::VERBOSE
-            | K::WHEN
-            | K::WHERE
-            | K::WINDOW
-            | K::WITH
-    )
 }

@@ -46,7 +46,6 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 use dialect::CambiumDialect;
 pub use names::fold;
-pub use planner_types::is_reserved;
 use planner_types::{self as types, SqlError, SqlResult, SqlState};
 pub use statement::Parsed;
 

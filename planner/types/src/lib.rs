@@ -22,6 +22,7 @@ pub mod function;
 pub mod ident;
 mod input;
 pub mod invalid;
+pub mod keywords;
 pub mod modifier;
 mod name;
 pub mod number;
@@ -40,7 +41,7 @@ pub mod zone;
 
 pub use binary::{binary_input, binary_output};
 pub use error::{Severity, SqlError, SqlResult, SqlState};
-pub use ident::{is_reserved, quote_ident};
+pub use ident::quote_ident;
 pub use input::input;
 pub use modifier::{apply_modifier, modifier_in, modifier_out};
 pub use name::{format_type, parse_type};

@@ -1,7 +1,7 @@
 //! SET, SHOW and RESET.
 
 use planner::SqlResult;
-use planner::functions::quote_identifier;
+use planner::types::quote_ident;
 
 use super::{Command, Parser, transaction};
 use crate::session::lexer::Kind;
@@ -65,7 +65,7 @@ pub fn set(parser: &mut Parser<'_>) -> SqlResult<Command> {
         parser.advance();
         return Ok(Command::Set {
             name: "search_path".into(),
-            value: SetValue::List(vec![quote_identifier(&parser.text()?)]),
+            value: SetValue::List(vec![quote_ident(&parser.text()?)]),
             scope,
         });
     }
@@ -152,7 +152,7 @@ fn list(parser: &mut Parser<'_>, name: &str) -> SqlResult<Vec<String>> {
     let mut values = Vec::new();
     loop {
         let value = constant(parser)?;
-        values.push(if holds_names { quote_identifier(&value) } else { value });
+        values.push(if holds_names { quote_ident(&value) } else { value });
         if !parser.take_symbol(',') {
             return Ok(values);
         }

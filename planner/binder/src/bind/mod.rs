@@ -22,7 +22,6 @@
 //! Positions: a bound expression carries the position of its leftmost token; where PostgreSQL points at an operator or a
 //! cast, the place is looked up in the text when the error is made (see `position`), because sqlparser does not keep it.
 
-mod alias;
 mod binder;
 mod candidate;
 mod coerce;

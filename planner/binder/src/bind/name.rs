@@ -401,11 +401,11 @@ impl Binder<'_> {
         if types::info(base).is_none()
             && let Some(relation) = self.catalog.relations.get(&base)
         {
-            let name = super::alias::quoted(&relation.name);
+            let name = types::quote_ident(&relation.name);
             return if element.is_some() { format!("{name}[]") } else { name };
         }
         if let Some(user) = self.catalog.types.get(&base) {
-            let name = super::alias::quoted(&user.name);
+            let name = types::quote_ident(&user.name);
             return if element.is_some() { format!("{name}[]") } else { name };
         }
         types::format_type(Type::new(ty.oid))

@@ -230,7 +230,7 @@ impl Acl {
     /// The list as `pg_class.relacl` has it: `{cambium=arwdDxt/cambium,=r/cambium}`, an item a text.
     pub fn texts(&self, catalog: &Catalog) -> Vec<String> {
         let name = |role: u32| match catalog.roles.get(&role) {
-            Some(role) => crate::functions::quote_identifier(&role.name),
+            Some(role) => crate::types::quote_ident(&role.name),
             None if role == PUBLIC_ROLE => String::new(),
             None => role.to_string(),
         };

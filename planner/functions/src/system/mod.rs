@@ -10,7 +10,7 @@ use storage::{Datum, Interval};
 
 use super::CallContext;
 use super::call::argument;
-use super::text::format::keywords as all_keywords;
+use crate::types::keywords::{self, Category};
 use super::value::{Oid, TimestampTz};
 use crate::types::calendar::{self, MICROS_PER_SECOND};
 use crate::types::{self, Type, abbreviation, array, oid, reg, zone::Zone};
@@ -171,17 +171,18 @@ fn timezone_names(context: &mut CallContext<'_>, _args: &[Datum]) -> SqlResult<V
 
 /// `pg_get_keywords`
 fn keywords(_context: &mut CallContext<'_>, _args: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
-    Ok(all_keywords()
-        .map(|(word, category, is_bare)| {
-            let meaning = match category {
-                'U' => "unreserved",
-                'C' => "unreserved (cannot be function or type name)",
-                'T' => "reserved (can be function or type name)",
-                _ => "reserved",
+    Ok(keywords::all()
+        .map(|keyword| {
+            let is_bare = keyword.is_bare_label;
+            let meaning = match keyword.category {
+                Category::Unreserved => "unreserved",
+                Category::ColumnName => "unreserved (cannot be function or type name)",
+                Category::TypeOrFunctionName => "reserved (can be function or type name)",
+                Category::Reserved => "reserved",
             };
             vec![
-                Datum::text(word),
-                Datum::text(category.to_string()),
+                Datum::text(keyword.word),
+                Datum::text(keyword.category.code().to_string()),
                 Datum::Bool(is_bare),
                 Datum::text(meaning),
                 Datum::text(if is_bare { "can be bare label" } else { "requires AS" }),

@@ -6,8 +6,7 @@ use super::text_of;
 use crate::CallContext;
 use crate::VARIADIC_MARK;
 use crate::call::argument;
-pub use crate::types::ident::{keywords, quote_identifier};
-use crate::types::{self, Type, array, oid};
+use crate::types::{self, Type, array, oid, quote_ident};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// `quote_literal`
@@ -214,7 +213,7 @@ fn fill(context: &CallContext<'_>, args: &[Datum], values: &[(Type, &Datum)]) ->
             write(context, ty, datum, &mut text)?;
             match kind {
                 's' => text,
-                'I' => quote_identifier(&text),
+                'I' => quote_ident(&text),
                 _ => quote_literal(&text),
             }
         };

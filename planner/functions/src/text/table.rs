@@ -78,7 +78,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(946, "text", &[CHAR], TEXT, |_, a| unary(|x: &str| char_to_text(x), a)),
     scalar(860, "bpchar", &[CHAR], BPCHAR, |_, a| unary(|x: &str| char_to_text(x), a)),
     // Quoting and putting together.
-    scalar(1282, "quote_ident", &[TEXT], TEXT, |_, a| unary(format::quote_identifier, a)),
+    scalar(1282, "quote_ident", &[TEXT], TEXT, |_, a| unary(crate::types::quote_ident, a)),
     scalar(1283, "quote_literal", &[TEXT], TEXT, |_, a| unary(format::quote_literal, a)),
     scalar(1285, "quote_literal", &[ANYELEMENT], TEXT, |c, a| unary_with(|c: &mut CallContext<'_>, x: &Datum| Ok::<_, SqlError>(format::quote_literal(&text_of(c, 0, x)?)), c, a)).stable(),
     scalar(1289, "quote_nullable", &[TEXT], TEXT, |_, a| unary(|x: Option<&str>| x.map_or_else(|| "NULL".to_owned(), format::quote_literal), a)).lenient(),

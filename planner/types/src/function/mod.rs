@@ -11,7 +11,6 @@ pub mod lacking;
 mod operator;
 mod registry;
 
-pub use crate::ident::quote_identifier;
 pub use casts::{Cast, CastContext, CastMethod};
 pub use convert::{convert, equality_between};
 pub use define::{DOMAIN_CHECK, domain_check};
