@@ -207,8 +207,7 @@ impl Planner {
     /// # Errors
     /// 42601 and what else the text breaks.
     pub fn parse(&self, sql: &str) -> SqlResult<Vec<Parsed>> {
-        parse::check(sql)?;
-        parse::parse(sql)
+        parse::parse_input(sql)
     }
 
     /// Binds a statement: SELECT, DML, DDL, EXPLAIN. Transaction control, SET/SHOW, PREPARE/EXECUTE, cursors and COPY are the

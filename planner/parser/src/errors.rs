@@ -1,28 +1,33 @@
-//! Errors: a syntax error is what PostgreSQL's grammar refuses (see [`super::grammar`]); what sqlparser does not read
+//! Errors: a syntax error is what PostgreSQL's grammar refuses (see `syntax`); what sqlparser does not read
 //! beyond that is PostgreSQL's all the same, and refused as not supported.
 //!
 //! sqlparser names the place in its message only (`… at Line: 1, Column: 8`) and tries alternatives, the last of which
 //! may have failed early; so the place is the furthest of what it names and what the dialect saw.
 
+use std::ops::Range;
+
 use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::Location;
 
 use super::dialect::CambiumDialect;
-use super::lexer::Lexeme;
 use super::{lexer, too_deep, unsupported};
 use crate::{SqlError, SqlState};
 
-/// The error for a token that PostgreSQL's grammar does not have there; `None` is the end of the text.
-pub(crate) fn refused(text: &str, at: Option<&Lexeme>) -> SqlError {
-    let (what, byte) = match at {
-        Some(lexeme) => (
-            format!("at or near \"{}\"", &text[lexeme.start..lexeme.end]),
-            lexeme.start,
-        ),
-        None => ("at end of input".to_owned(), text.len()),
-    };
-    let position = text[..byte].chars().count() as u32 + 1;
-    SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error {what}")).at(Some(position))
+/// 42601 for the token at these bytes.
+pub(crate) fn syntax_error(text: &str, token: Range<usize>) -> SqlError {
+    error_near("syntax error", text, token)
+}
+
+/// 42601 for a problem with the token at these bytes.
+pub(crate) fn error_near(problem: &str, text: &str, token: Range<usize>) -> SqlError {
+    let position = position_at(text, token.start);
+    let message = format!("{problem} at or near \"{}\"", &text[token]);
+    SqlError::new(SqlState::SYNTAX_ERROR, message).at(Some(position))
+}
+
+/// The one-based character position of a byte.
+pub(crate) fn position_at(text: &str, byte: usize) -> u32 {
+    text[..byte].chars().count() as u32 + 1
 }
 
 /// The error for a statement of PostgreSQL's that the parser does not read.

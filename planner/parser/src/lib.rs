@@ -24,7 +24,6 @@ mod dialect;
 mod errors;
 pub mod family;
 pub mod forms;
-mod grammar;
 pub mod identity;
 mod infix;
 pub mod lexer;
@@ -36,6 +35,7 @@ pub mod roles;
 mod special;
 mod statement;
 pub mod statements;
+mod syntax;
 mod traversal;
 mod unsupported;
 
@@ -55,26 +55,38 @@ pub const NO_DATA: &str = "no data";
 /// Deepest nesting of expressions and queries.
 pub const DEPTH_MAX: usize = 3000;
 
-/// Whether a text is PostgreSQL's.
+/// Splits and parses a text that a client wrote: a query string or a function's body. An empty text gives no statements.
+/// Positions of errors count from its start.
 ///
 /// # Errors
-/// 42601 for a syntax error, with PostgreSQL's words and place; the codes of its scanner for malformed literals.
-pub fn check(sql: &str) -> SqlResult<()> {
-    let (lexemes, broken) = lexer::read(sql);
-    // PostgreSQL reads one token at a time: what is wrong before a malformed one is reported first.
-    match (grammar::refused(&lexemes, broken.is_none()), broken) {
-        (Some(at), _) => Err(errors::refused(sql, lexemes.get(at))),
-        (None, Some(error)) => Err(error),
-        (None, None) => Ok(()),
-    }
+/// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it; then as [`parse()`].
+pub fn parse_input(sql: &str) -> SqlResult<Vec<Parsed>> {
+    statements_of(sql, &checked_tokens(sql)?)
 }
 
-/// Splits and parses a text that [`check`] accepted. An empty text gives no statements; positions of errors count from its start.
+/// Checks the syntax of a text that a client wrote.
+///
+/// # Errors
+/// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it.
+pub fn check(sql: &str) -> SqlResult<()> {
+    checked_tokens(sql).map(drop)
+}
+
+fn checked_tokens(sql: &str) -> SqlResult<Vec<lexer::Lexeme>> {
+    let (lexemes, malformed) = lexer::read(sql);
+    syntax::check(sql, &lexemes, malformed)?;
+    Ok(lexemes)
+}
+
+/// Splits and parses a text that Cambium wrote, such as the stored query of a view. Its syntax is not checked.
 ///
 /// # Errors
 /// 0A000 for what is PostgreSQL's and not supported; 54001 for too deep nesting.
 pub fn parse(sql: &str) -> SqlResult<Vec<Parsed>> {
-    let lexemes = lexer::tokenize(sql)?;
+    statements_of(sql, &lexer::tokenize(sql)?)
+}
+
+fn statements_of(sql: &str, lexemes: &[lexer::Lexeme]) -> SqlResult<Vec<Parsed>> {
     let mut statements = Vec::new();
     let mut counted = (0usize, 0u32);
     for part in lexemes.split(|lexeme| lexeme.token.token == Token::SemiColon) {

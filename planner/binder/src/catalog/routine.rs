@@ -137,7 +137,7 @@ impl Routine {
     /// What parsing them reports.
     pub fn statements(&self) -> SqlResult<Vec<crate::parse::Parsed>> {
         match &self.body {
-            RoutineBody::Statements(text) => parse::check(text).and_then(|()| parse::parse(text)),
+            RoutineBody::Statements(text) => parse::parse_input(text),
             RoutineBody::Return(expression) => parse::parse(&format!("SELECT {expression}")),
         }
     }

@@ -7,6 +7,8 @@
 
 mod quoted;
 
+use std::ops::Range;
+
 use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
@@ -24,6 +26,21 @@ pub struct Lexeme {
     pub start: usize,
     /// Byte after the last.
     pub end: usize,
+}
+
+impl Lexeme {
+    /// Its bytes in the text.
+    pub fn bytes(&self) -> Range<usize> {
+        self.start..self.end
+    }
+
+    /// The folded word, if it is an unquoted one.
+    pub fn word(&self) -> Option<&str> {
+        match &self.token.token {
+            Token::Word(word) if word.quote_style.is_none() => Some(&word.value),
+            _ => None,
+        }
+    }
 }
 
 /// Splits a text into tokens without white space and comments.
@@ -44,6 +61,9 @@ pub(super) fn read(sql: &str) -> (Vec<Lexeme>, Option<SqlError>) {
         counted: 0,
         column: 1,
     };
+    if let Some(at) = sql.find('\0') {
+        return (Vec::new(), Some(lexer.nul_byte(at)));
+    }
     let mut lexemes = Vec::with_capacity(sql.len().min(1 << 20) / 5 + 4);
     loop {
         match lexer.lexeme() {
@@ -149,6 +169,11 @@ impl Lexer<'_> {
     fn error(&self, code: SqlState, message: impl Into<String>, at: usize) -> SqlError {
         let position = self.sql[..at].chars().count() as u32 + 1;
         SqlError::new(code, message).at(Some(position))
+    }
+
+    fn nul_byte(&self, at: usize) -> SqlError {
+        let message = "invalid byte sequence for encoding \"UTF8\": 0x00";
+        self.error(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message, at)
     }
 
     /// An error about a token that never ends: PostgreSQL quotes all that follows.

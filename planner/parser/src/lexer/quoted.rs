@@ -40,19 +40,7 @@ impl Lexer<'_> {
                     .ok_or_else(|| self.unterminated("quoted string", start))?,
             );
         }
-        self.reject_nul(&value, start)?;
         Ok(value)
-    }
-
-    pub(super) fn reject_nul(&self, value: &str, start: usize) -> SqlResult<()> {
-        if value.contains('\0') {
-            return Err(self.error(
-                SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-                "invalid byte sequence for encoding \"UTF8\": 0x00",
-                start,
-            ));
-        }
-        Ok(())
     }
 
     /// Whether another quoted part follows after white space with a newline; moves to its quote if so.
@@ -127,11 +115,7 @@ impl Lexer<'_> {
             }
         }
         if bytes.contains(&0) {
-            return Err(self.error(
-                SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-                "invalid byte sequence for encoding \"UTF8\": 0x00",
-                start,
-            ));
+            return Err(self.nul_byte(start));
         }
         match String::from_utf8(bytes) {
             Ok(value) => Ok(Token::SingleQuotedString(value)),

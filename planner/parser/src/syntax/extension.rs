@@ -1,0 +1,49 @@
+//! Cambium's own syntax: clauses that PostgreSQL 15's grammar refuses. A statement that has one skips the syntax check.
+//!
+//! To add a clause, write a function that recognises it by a few tokens, and list it in [`EXTENSIONS`]. It must match no valid
+//! statement of PostgreSQL's. Nothing else in such a statement is checked either, so its parser has to be strict by itself.
+
+use sqlparser::tokenizer::Token;
+
+use crate::lexer::Lexeme;
+
+/// Each tells whether its clause begins at the first of some tokens.
+const EXTENSIONS: &[fn(&[Lexeme]) -> bool] = &[json_table, foreign_key_on_expression];
+
+/// Whether the tokens of one statement use Cambium's own syntax.
+pub(super) fn is_used_by(statement: &[Lexeme]) -> bool {
+    let begins_at = |at: usize| EXTENSIONS.iter().any(|begins| begins(&statement[at..]));
+    // The parser relies on brackets that pair up.
+    (0..statement.len()).any(begins_at) && is_balanced(statement)
+}
+
+/// The columns of `JSON_TABLE (document, 'path' COLUMNS (…))`, from the path on.
+fn json_table(tokens: &[Lexeme]) -> bool {
+    matches!(tokens, [comma, path, columns, open, ..]
+        if comma.token.token == Token::Comma
+            && matches!(path.token.token, Token::SingleQuotedString(_))
+            && columns.word() == Some("columns")
+            && open.token.token == Token::LParen)
+}
+
+/// `FOREIGN KEY ((doc->>'customer'))`
+fn foreign_key_on_expression(tokens: &[Lexeme]) -> bool {
+    matches!(tokens, [foreign, key, list, expression, ..]
+        if foreign.word() == Some("foreign")
+            && key.word() == Some("key")
+            && list.token.token == Token::LParen
+            && expression.token.token == Token::LParen)
+}
+
+fn is_balanced(statement: &[Lexeme]) -> bool {
+    let mut expected = Vec::new();
+    for lexeme in statement {
+        match &lexeme.token.token {
+            Token::LParen => expected.push(Token::RParen),
+            Token::LBracket => expected.push(Token::RBracket),
+            closing @ (Token::RParen | Token::RBracket) if expected.pop().as_ref() != Some(closing) => return false,
+            _ => {}
+        }
+    }
+    expected.is_empty()
+}
