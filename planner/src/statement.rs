@@ -72,7 +72,7 @@ impl Prepared {
             parameters: parameters.into(),
             columns: columns.map(Arc::from),
             catalog_version: catalog.version,
-            is_ddl: matches!(&plan, Plan::Ddl(parsed) if !matches!(&*parsed.ast, Statement::Lock(_))),
+            is_ddl: matches!(&plan, Plan::Ddl(parsed) if !matches!(parsed.ast.tree(), Some(Statement::Lock(_)))),
             tables: [].into(),
             plan: Arc::new(plan),
         }
@@ -222,14 +222,15 @@ impl Planner {
         statement: &Parsed,
         parameter_types: &[u32],
     ) -> SqlResult<Prepared> {
-        if ddl::is_ddl(&statement.ast) {
+        if statement.ast.tree().is_some_and(ddl::is_ddl) {
             return Ok(Prepared::new(Vec::new(), None, Plan::Ddl(statement.clone()), catalog));
         }
-        if let Some(inner) = Explain::inner(statement) {
+        if let parse::Statement::Explain(written) = &*statement.ast {
+            let inner = Explain::inner(written, statement)?;
             let inner = self.prepare(catalog, session, &inner, parameter_types)?;
             let parameters = inner.parameters.to_vec();
             let tables = inner.tables.clone();
-            let explain = Explain::new(statement, catalog, session, inner)?;
+            let explain = Explain::new(written, statement.offset, inner)?;
             let columns = Some(explain.columns());
             let prepared = Prepared::new(parameters, columns, Plan::Explain(explain), catalog);
             return Ok(Prepared { tables, ..prepared });

@@ -17,7 +17,7 @@ use crate::copy::csv::Forced;
 use crate::copy::{CopyOptions, Decoder, Field, Format, Record};
 use crate::session::Statement;
 use crate::session::block::{Block, aborted};
-use crate::session::command::{CopySource, CopyStatement, CopyTarget};
+use planner::parse::command::{CopySource, CopyStatement, CopyTarget};
 use crate::session::rows::Complete;
 use crate::session::shared::Shared;
 use crate::wire::body::violation;

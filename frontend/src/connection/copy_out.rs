@@ -14,7 +14,7 @@ use super::guard::guard;
 use super::serve::Connection;
 use super::{Outbox, Work};
 use crate::copy::{CopyOptions, Encoder, Format};
-use crate::session::command::{CopySource, CopyStatement};
+use planner::parse::command::{CopySource, CopyStatement};
 use crate::session::rows::{Answer, Complete, RowSet};
 use crate::session::shared::Shared;
 use crate::session::{Body, Session, Statement};
@@ -47,7 +47,7 @@ impl Connection {
 
 async fn open(session: &mut Session, copy: &CopyStatement, statement: &Statement) -> SqlResult<RowSet> {
     let query = match &copy.source {
-        CopySource::Query(piece) => session.parse_piece(statement, piece)?,
+        CopySource::Query(query) => Statement::new(query, statement.offset),
         CopySource::Table { schema, name, columns } => {
             let catalog = session.catalog().await?;
             let relation = catalog.relation(&*session.shared, schema.as_deref(), name);
@@ -61,13 +61,13 @@ async fn open(session: &mut Session, copy: &CopyStatement, statement: &Statement
                 return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
             }
             let text = table_query(relation, schema.as_deref(), name, columns.as_deref());
-            session.parse_one(&text, 0)?
+            session.parse(&text)?.pop().expect("the text is one query")
         }
     };
     let Body::Query(parsed) = &query.body else {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "COPY needs a query"));
     };
-    if matches!(*parsed.ast, sqlparser::ast::Statement::Merge(_)) {
+    if matches!(parsed.ast.tree(), Some(sqlparser::ast::Statement::Merge(_))) {
         return Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             "MERGE not supported in COPY",

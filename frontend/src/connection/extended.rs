@@ -15,7 +15,7 @@ use super::serve::Connection;
 use super::simple::Attempts;
 use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
-use crate::session::command::Command;
+use planner::parse::command::Command;
 use crate::session::cursor::{Cursor, Portal, Source, State};
 use crate::session::prepared::{PreparedStatement, changed_result, same_columns};
 use crate::session::rows::{Answer, Complete, RowTag};
@@ -109,11 +109,15 @@ impl Connection {
                 )
                 .into());
             }
-            let statement = statements.pop().unwrap_or_else(|| crate::session::Statement {
+            let mut statement = statements.pop().unwrap_or_else(|| crate::session::Statement {
                 text: parse.query.as_str().into(),
                 offset: 0,
                 body: Body::Empty,
             });
+            if statement.offset == 0 {
+                // The plan cache is asked for the whole text, with any white space or semicolon at its end.
+                statement.text = parse.query.as_str().into();
+            }
             if parse.name.is_empty() {
                 session.close_statement("");
             }

@@ -9,7 +9,7 @@ use super::guard::{guard, protect};
 use super::serve::Connection;
 use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
-use crate::session::command::Command;
+use planner::parse::command::Command;
 use crate::session::cursor::Cursor;
 use crate::session::planned::Planned;
 use crate::session::rows::{Answer, Complete};

@@ -97,12 +97,10 @@ fn finish(value: Vec<u8>, was_quoted: bool, column: usize, options: &CopyOptions
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::command::{Command, parse};
+    use crate::copy::copy_statement;
 
     fn fields(statement: &str, line: &str, forced: &Forced) -> Vec<Field> {
-        let Some(Command::Copy(copy)) = parse(statement).unwrap() else {
-            panic!()
-        };
+        let copy = copy_statement(statement);
         let options = CopyOptions::new(&copy.options, copy.is_from).unwrap();
         split(line.as_bytes(), &options, forced).unwrap()
     }

@@ -209,12 +209,10 @@ fn excerpt(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::command::{Command, parse};
+    use crate::copy::copy_statement;
 
     fn decode(statement: &str, data: &str) -> Result<Vec<Vec<Field>>, (String, String)> {
-        let Some(Command::Copy(copy)) = parse(statement).unwrap() else {
-            panic!()
-        };
+        let copy = copy_statement(statement);
         let options = CopyOptions::new(&copy.options, copy.is_from).unwrap();
         let mut decoder = Decoder::new(options, Forced::default(), "t".into(), vec!["a".into(), "b".into()]);
         let mut rows = Vec::new();

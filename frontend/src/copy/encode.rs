@@ -150,12 +150,10 @@ impl Encoder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::command::{Command, parse};
+    use crate::copy::copy_statement;
 
     fn encoder(statement: &str, names: &[&str]) -> Encoder {
-        let Some(Command::Copy(copy)) = parse(statement).unwrap() else {
-            panic!()
-        };
+        let copy = copy_statement(statement);
         let options = CopyOptions::new(&copy.options, copy.is_from).unwrap();
         Encoder::new(
             options,

@@ -25,3 +25,15 @@ use planner::{SqlError, SqlState};
 pub fn bad_format(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
 }
+
+/// Parses a COPY statement.
+#[cfg(test)]
+fn copy_statement(text: &str) -> planner::parse::command::CopyStatement {
+    use planner::parse::command::Command;
+    if let planner::parse::Statement::Command(command) = &*planner::parse::parse_input(text).unwrap()[0].ast
+        && let Command::Copy(copy) = &**command
+    {
+        return (**copy).clone();
+    }
+    panic!("not a COPY statement: {text}")
+}

@@ -2,7 +2,7 @@
 
 use planner::{SqlError, SqlResult, SqlState};
 
-use crate::session::command::{CopyOption, CopyValue};
+use planner::parse::command::{CopyOption, CopyValue};
 use crate::session::settings::value;
 
 /// Format of the data.
@@ -325,12 +325,10 @@ fn unsupported(message: impl Into<String>) -> SqlError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::command::{Command, parse};
+    use crate::copy::copy_statement;
 
     fn options(text: &str) -> Result<CopyOptions, String> {
-        let Some(Command::Copy(copy)) = parse(text).unwrap() else {
-            panic!("{text}")
-        };
+        let copy = copy_statement(text);
         CopyOptions::new(&copy.options, copy.is_from).map_err(|error| error.fields().message.clone())
     }
 

@@ -11,7 +11,7 @@ use planner::{SqlError, SqlResult, SqlState};
 use storage::Datum;
 
 use super::block::{self, Block};
-use super::command::{Declare, Direction};
+use planner::parse::command::{Declare, Direction};
 use super::prepared::PreparedStatement;
 use super::rows::{Answer, Complete, Row, RowSet, RowTag, Rows};
 use super::{Body, Session, Statement};
@@ -348,20 +348,7 @@ impl Session {
                     Answer::Rows(_) | Answer::Done(_) => Err(not_a_query()),
                 }
             }
-            Body::Command(command) => match &**command {
-                super::command::Command::Execute { name, arguments } => {
-                    let arguments = arguments.as_ref().map(|piece| super::prepared::Arguments {
-                        text: &query.text[piece.clone()],
-                        offset: query.offset + query.text[..piece.start].chars().count() as u32,
-                    });
-                    match self.execute_by_name(name, arguments.as_ref()).await? {
-                        Answer::Rows(set) => Ok(set),
-                        Answer::Done(_) => Err(not_a_query()),
-                    }
-                }
-                _ => Err(not_a_query()),
-            },
-            Body::Empty | Body::Planned(_) => Err(not_a_query()),
+            Body::Command(_) | Body::Empty | Body::Planned(_) => Err(not_a_query()),
         }
     }
 
@@ -441,7 +428,7 @@ fn no_cursor(name: &str) -> SqlError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::command::ALL;
+    use planner::parse::command::ALL;
 
     fn cursor(count: i32, keeps_rows: bool) -> Cursor {
         let rows = Rows::ready((1..=count).map(|row| vec![Datum::Int4(row)]).collect());

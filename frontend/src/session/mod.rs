@@ -1,7 +1,7 @@
 //! Session: what one client's statements mean, between the wire and the planner.
 //!
 //! ```text
-//!   text ─ lexer ─► pieces ─┬─ command  ─► BEGIN, SET, PREPARE, DECLARE, LISTEN …   answered here
+//!   text ──── parser ───────┬─ Command  ─► BEGIN, SET, PREPARE, DECLARE, LISTEN …   answered here
 //!                           └─ Parsed ──► Planner::prepare ─► execute ─► rows
 //!                                              ▲ catalog      ▲ transaction of the block
 //! ```
@@ -18,9 +18,7 @@ pub mod advisory;
 pub mod block;
 pub mod calls;
 mod cluster;
-pub mod command;
 pub mod cursor;
-pub mod lexer;
 pub mod notify;
 pub mod past;
 pub mod planned;
@@ -40,6 +38,7 @@ use std::sync::Arc;
 
 use planner::cached::Unknown;
 use planner::catalog::Catalog;
+use planner::parse::command::{Command, Discard, Named};
 use planner::statement::{Parsed, Planner};
 use planner::{SqlError, SqlResult, SqlState};
 use tokio::sync::mpsc;
@@ -47,11 +46,10 @@ use txn::Transaction;
 
 use crate::peers::Posts;
 use block::Block;
-use command::{Command, Discard};
 use cursor::Portal;
 use notify::{Notification, Notifier, Pending};
 use planned::Planned;
-use prepared::{Arguments, PreparedStatement};
+use prepared::PreparedStatement;
 use registry::Registry;
 use rows::{Answer, Complete};
 use shared::Shared;
@@ -93,6 +91,25 @@ pub struct Statement {
     pub offset: u32,
     /// What it is.
     pub body: Body,
+}
+
+impl Statement {
+    /// A parsed statement of a text that itself begins `base` characters into the client's text.
+    pub(crate) fn new(parsed: &Parsed, base: u32) -> Statement {
+        let body = match &*parsed.ast {
+            planner::parse::Statement::Command(command) => Body::Command(command.clone()),
+            // Plans are shared by texts that have the statement at other offsets, so errors are shifted here.
+            _ => Body::Query(Parsed {
+                offset: 0,
+                ..parsed.clone()
+            }),
+        };
+        Statement {
+            text: parsed.text.clone(),
+            offset: base + parsed.offset,
+            body,
+        }
+    }
 }
 
 /// What a statement is.
@@ -176,38 +193,8 @@ impl Session {
     /// # Errors
     /// 42601 and what else the parser raises.
     pub fn parse(&self, text: &str) -> SqlResult<Vec<Statement>> {
-        planner::parse::check(text)?;
-        let mut statements = Vec::new();
-        let (mut byte, mut offset) = (0, 0);
-        for piece in lexer::split(text) {
-            offset += text[byte..piece.start].chars().count() as u32;
-            byte = piece.start;
-            statements.push(self.parse_one(&text[piece], offset)?);
-        }
-        Ok(statements)
-    }
-
-    /// Parses one statement of a text that was checked.
-    pub(crate) fn parse_one(&self, text: &str, offset: u32) -> SqlResult<Statement> {
-        let shift = |error: SqlError| error.shift(offset);
-        let body = match command::parse(text).map_err(unread).map_err(shift)? {
-            Some(command) => Body::Command(Arc::new(command)),
-            None => match planner::parse::parse(text).map_err(shift)?.into_iter().next() {
-                Some(parsed) => Body::Query(parsed),
-                None => Body::Empty,
-            },
-        };
-        Ok(Statement {
-            text: text.into(),
-            offset,
-            body,
-        })
-    }
-
-    /// Parses a piece of a statement as a statement of its own (the query of DECLARE, the body of PREPARE).
-    pub(crate) fn parse_piece(&self, statement: &Statement, piece: &command::Piece) -> SqlResult<Statement> {
-        let before = statement.text[..piece.start].chars().count() as u32;
-        self.parse_one(&statement.text[piece.clone()], statement.offset + before)
+        let statements = planner::parse::parse_input(text)?;
+        Ok(statements.iter().map(|parsed| Statement::new(parsed, 0)).collect())
     }
 
     /// Runs a command that needs no more than the session. COPY is the connection's.
@@ -240,21 +227,15 @@ impl Session {
             Command::Prepare {
                 name,
                 types,
-                statement: piece,
+                statement: inner,
             } => {
-                let inner = self.parse_piece(statement, piece)?;
+                let inner = Statement::new(inner, statement.offset);
                 self.prepare_by_name(name, types, inner).await
             }
-            Command::Execute { name, arguments } => {
-                let arguments = arguments.as_ref().map(|piece| Arguments {
-                    text: &statement.text[piece.clone()],
-                    offset: statement.offset + statement.text[..piece.start].chars().count() as u32,
-                });
-                self.execute_by_name(name, arguments.as_ref()).await
-            }
+            Command::Execute { name, arguments } => self.execute_by_name(name, arguments, statement).await,
             Command::Deallocate(name) => self.deallocate(name.as_deref()),
             Command::Declare(declare) => {
-                let query = self.parse_piece(statement, &declare.query)?;
+                let query = Statement::new(&declare.query, statement.offset);
                 self.declare(declare, query).await
             }
             Command::Fetch {
@@ -285,7 +266,7 @@ impl Session {
     }
 
     /// VACUUM, ANALYZE: checks the tables.
-    async fn maintain(&mut self, tag: &'static str, tables: &[command::Named]) -> SqlResult<Answer> {
+    async fn maintain(&mut self, tag: &'static str, tables: &[Named]) -> SqlResult<Answer> {
         if tag == "VACUUM" && self.block != Block::Idle {
             return Err(block::forbids_block(tag));
         }
@@ -376,21 +357,6 @@ impl Session {
             .end_session(&self.services, session)
             .await;
         self.services.notifier.leave(self.shared.identity.id);
-    }
-}
-
-/// PostgreSQL's grammar accepted the text: what the commands' parser does not read is not supported.
-fn unread(error: SqlError) -> SqlError {
-    let fields = error.fields();
-    match fields.message.strip_prefix("syntax error at ") {
-        None => error,
-        Some(place) => {
-            let what = match place.strip_prefix("or near ") {
-                Some(token) => format!("this use of {token}"),
-                None => "this form of the statement".to_owned(),
-            };
-            SqlError::unsupported(what).at(fields.position)
-        }
     }
 }
 

@@ -8,7 +8,7 @@ use planner::eval::SessionView;
 use planner::routine::Calls;
 use planner::session::ExecutionSession;
 use planner::statement::{Execution, Parsed, Prepared, StatementContext, Verb};
-use planner::{SqlError, SqlResult, SqlState};
+use planner::{SqlError, SqlResult, SqlState, parse};
 use sqlparser::ast::{self, SetExpr};
 use storage::Datum;
 use tokio_util::sync::CancellationToken;
@@ -331,7 +331,12 @@ impl Session {
     }
 
     /// Refuses statements where PostgreSQL refuses them: writes in READ ONLY, some inside blocks, some outside.
-    fn check_place(&self, statement: &ast::Statement) -> SqlResult<()> {
+    fn check_place(&self, statement: &parse::Statement) -> SqlResult<()> {
+        let statement = match statement {
+            parse::Statement::Query(tree) => &**tree,
+            parse::Statement::Explain(explain) if explain.analyzes() => return self.check_place(&explain.statement),
+            parse::Statement::Explain(_) | parse::Statement::Command(_) => return Ok(()),
+        };
         if let Some(what) = never_in_block(statement)
             && self.block != Block::Idle
         {
@@ -367,7 +372,6 @@ fn never_in_block(statement: &ast::Statement) -> Option<&'static str> {
             purge: true,
             ..
         } => Some("DROP INDEX CONCURRENTLY"),
-        ast::Statement::Vacuum(_) => Some("VACUUM"),
         _ => None,
     }
 }
@@ -410,11 +414,6 @@ fn writes(statement: &ast::Statement) -> Option<&'static str> {
         ast::Statement::Comment { .. } => Some("COMMENT"),
         ast::Statement::Grant(_) => Some("GRANT"),
         ast::Statement::Revoke(_) => Some("REVOKE"),
-        ast::Statement::Explain {
-            analyze: true,
-            statement,
-            ..
-        } => writes(statement),
         _ => None,
     }
 }

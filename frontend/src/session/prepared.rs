@@ -13,7 +13,8 @@ use sqlparser::ast;
 use storage::Datum;
 
 use super::block::Block;
-use super::command::Command;
+use planner::parse;
+use planner::parse::command::{Command, Explain};
 use super::rows::{Answer, Complete};
 use super::shared::now;
 use super::variables::show_columns;
@@ -244,7 +245,7 @@ impl Session {
     }
 
     /// EXECUTE
-    pub(super) async fn execute_by_name(&mut self, name: &str, arguments: Option<&Arguments<'_>>) -> SqlResult<Answer> {
+    pub(super) async fn execute_by_name(&mut self, name: &str, arguments: &[ast::Expr], execute: &Statement) -> SqlResult<Answer> {
         let prepared = self.statements.get(name).cloned().ok_or_else(|| no_statement(name))?;
         let Body::Query(parsed) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXECUTE of a session command"));
@@ -252,7 +253,7 @@ impl Session {
         let Some(plan) = self.plan(&prepared).await? else {
             return Err(no_statement(name));
         };
-        let parameters = self.arguments(name, &prepared, arguments).await?;
+        let parameters = self.arguments(name, &prepared, arguments, execute).await?;
         self.run(parsed, &plan, parameters).await
     }
 
@@ -261,31 +262,27 @@ impl Session {
     /// # Errors
     /// 26000, 42601
     pub(crate) fn written_out<'a>(&self, parsed: &'a Parsed) -> SqlResult<Cow<'a, Parsed>> {
-        let ast::Statement::Explain { statement: inner, .. } = &*parsed.ast else {
+        let parse::Statement::Explain(explain) = &*parsed.ast else {
             return Ok(Cow::Borrowed(parsed));
         };
-        let ast::Statement::Execute { name, parameters, .. } = &**inner else {
+        let parse::Statement::Command(command) = &explain.statement else {
             return Ok(Cow::Borrowed(parsed));
         };
-        let name = name.as_ref().and_then(|name| name.0.last()?.as_ident());
-        let name = name.map_or("", |name| name.value.as_str());
+        let Command::Execute { name, arguments } = &**command else {
+            return Ok(Cow::Borrowed(parsed));
+        };
         let prepared = self.statements.get(name).ok_or_else(|| no_statement(name))?;
         let Body::Query(query) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXPLAIN of a session command"));
         };
-        let types = prepared.parameters();
-        check_count(name, types.len(), parameters.len())?;
-        let arguments = parameters.iter().zip(types).map(|(argument, ty)| {
-            planner::parse::parse_expression(&format!("({argument})::{}", planner::types::format_type(*ty)))
-        });
-        let mut explained = ast::Statement::clone(&query.ast);
-        let _ = ast::VisitMut::visit(&mut explained, &mut Arguing(arguments.collect::<SqlResult<_>>()?));
-        let mut explain = ast::Statement::clone(&parsed.ast);
-        if let ast::Statement::Explain { statement, .. } = &mut explain {
-            **statement = explained;
+        let arguments = cast_arguments(name, arguments, prepared.parameters())?;
+        let mut statement = parse::Statement::clone(&query.ast);
+        if let parse::Statement::Query(explained) = &mut statement {
+            let _ = ast::VisitMut::visit(&mut **explained, &mut Arguing(arguments));
         }
+        let options = explain.options.clone();
         Ok(Cow::Owned(Parsed {
-            ast: Arc::new(explain),
+            ast: Arc::new(parse::Statement::Explain(Box::new(Explain { options, statement }))),
             text: query.text.clone(),
             offset: query.offset,
         }))
@@ -310,45 +307,22 @@ impl Session {
         &mut self,
         name: &str,
         prepared: &PreparedStatement,
-        arguments: Option<&Arguments<'_>>,
+        arguments: &[ast::Expr],
+        execute: &Statement,
     ) -> SqlResult<Arc<[Datum]>> {
-        let types = prepared.parameters();
-        let pieces = arguments
-            .map(|arguments| split_arguments(arguments.text))
-            .transpose()?
-            .unwrap_or_default();
-        check_count(name, types.len(), pieces.len())?;
-        if pieces.is_empty() {
+        let values = cast_arguments(name, arguments, prepared.parameters())?;
+        if values.is_empty() {
             return Ok([].into());
         }
-        let mut text = "SELECT ".to_owned();
-        let mut places = Vec::with_capacity(pieces.len());
-        for (number, (piece, ty)) in pieces.iter().zip(types).enumerate() {
-            text.push_str(if number > 0 { ", (" } else { "(" });
-            let offset = arguments.map_or(0, |arguments| arguments.offset_of(piece));
-            places.push((text.chars().count() as u32, piece.chars().count() as u32, offset));
-            text.push_str(piece);
-            text.push_str(")::");
-            text.push_str(&planner::types::format_type(*ty));
-        }
-        // Where the client wrote what an error of the query points at.
-        let placed = |error: SqlError| {
-            let position = error.fields().position;
-            let plain = without_position(error);
-            let position = position.and_then(|position| {
-                let (start, _, offset) = places
-                    .iter()
-                    .find(|(start, length, _)| (*start..start + length).contains(&(position - 1)))?;
-                Some(position - start + offset)
-            });
-            plain.at(position)
+        // The arguments' spans count in the text of EXECUTE, so errors point at what the client wrote.
+        let query = Parsed {
+            ast: Arc::new(parse::select_of(values)),
+            text: execute.text.clone(),
+            offset: 0,
         };
-        let query = self.parse_one(&text, 0).map_err(placed)?;
-        let Body::Query(parsed) = &query.body else {
-            return Err(no_statement(name));
-        };
-        let plan = self.bind(parsed, 0, &[]).await.map_err(placed)?;
-        match self.run(parsed, &plan, [].into()).await.map_err(placed)? {
+        let placed = |error: SqlError| error.shift(execute.offset);
+        let plan = self.bind(&query, execute.offset, &[]).await?;
+        match self.run(&query, &plan, [].into()).await.map_err(placed)? {
             Answer::Rows(mut set) => Ok(set.rows.next().await.map_err(placed)?.unwrap_or_default().into()),
             Answer::Done(_) => Ok([].into()),
         }
@@ -365,18 +339,11 @@ impl Session {
     }
 }
 
-/// The arguments of EXECUTE: their text, and the characters of the client's text before it.
-pub(super) struct Arguments<'a> {
-    pub(super) text: &'a str,
-    pub(super) offset: u32,
-}
-
-impl Arguments<'_> {
-    /// The characters of the client's text before a part of the arguments.
-    fn offset_of(&self, piece: &str) -> u32 {
-        let start = piece.as_ptr().addr() - self.text.as_ptr().addr();
-        self.offset + self.text[..start].chars().count() as u32
-    }
+/// The arguments of EXECUTE, each cast to the type of its parameter.
+fn cast_arguments(name: &str, arguments: &[ast::Expr], types: &[Type]) -> SqlResult<Vec<ast::Expr>> {
+    check_count(name, types.len(), arguments.len())?;
+    let cast = |(argument, ty): (&ast::Expr, &Type)| parse::cast_of(argument.clone(), &planner::types::format_type(*ty));
+    arguments.iter().zip(types).map(cast).collect()
 }
 
 fn check_count(name: &str, expected: usize, given: usize) -> SqlResult<()> {
@@ -435,56 +402,5 @@ pub(crate) fn same_columns(new: Option<&[ResultColumn]>, old: Option<&[ResultCol
                     .all(|(new, old)| new.ty == old.ty && new.name == old.name)
         }
         (Some(_), None) | (None, Some(_)) => false,
-    }
-}
-
-/// The arguments stand in a text of our own making, so a position would point nowhere.
-fn without_position(error: SqlError) -> SqlError {
-    let fields = error.fields();
-    let mut plain = SqlError::new(fields.code, fields.message.clone());
-    if let Some(detail) = &fields.detail {
-        plain = plain.detail(detail.clone());
-    }
-    if let Some(hint) = &fields.hint {
-        plain = plain.hint(hint.clone());
-    }
-    plain
-}
-
-/// Splits at commas outside of parentheses, brackets and strings.
-fn split_arguments(text: &str) -> SqlResult<Vec<&str>> {
-    use super::lexer::{Kind, Lexer};
-    let mut pieces = Vec::new();
-    let mut lexer = Lexer::new(text);
-    let (mut depth, mut start) = (0_i32, 0);
-    while let Some(token) = lexer.token()? {
-        match token.kind {
-            Kind::Symbol('(' | '[') => depth += 1,
-            Kind::Symbol(')' | ']') => depth -= 1,
-            Kind::Symbol(',') if depth == 0 => {
-                pieces.push(text[start..token.start].trim());
-                start = token.end;
-            }
-            _ => {}
-        }
-    }
-    pieces.push(text[start..].trim());
-    if pieces == [""] {
-        pieces.clear();
-    }
-    Ok(pieces)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn arguments_split_at_outer_commas() {
-        assert_eq!(
-            split_arguments("1, f(2, 3), 'a,b', array[4, 5]").unwrap(),
-            ["1", "f(2, 3)", "'a,b'", "array[4, 5]"]
-        );
-        assert!(split_arguments("").unwrap().is_empty());
     }
 }

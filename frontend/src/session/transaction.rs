@@ -9,7 +9,7 @@ use txn::{SavepointMark, Transaction, TransactionOptions, TxnError};
 
 use super::Session;
 use super::block::{self, Block};
-use super::command::Modes;
+use planner::parse::command::Modes;
 use super::rows::{Answer, Complete};
 use super::settings::isolation;
 use super::shared::Characteristics;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use planner::types::quote_ident;
 use planner::{SqlError, SqlResult, SqlState};
 
 use super::Session;
 use super::block::Block;
-use super::command::{Modes, SetValue};
+use planner::parse::command::{IsolationLevel, Modes, SetValue};
 use super::rows::{Answer, Complete, RowSet, RowTag, Rows, text, text_column};
 use super::settings::{self, SETTINGS, Scope, table, value};
 
@@ -194,11 +195,11 @@ fn transaction_modes(name: &str, value: Option<&str>) -> SqlResult<Option<Modes>
     match position {
         0 => {
             modes.isolation = Some(match value.as_str() {
-                "serializable" => txn::Isolation::Serializable,
-                "repeatable read" => txn::Isolation::RepeatableRead,
-                _ => txn::Isolation::ReadCommitted,
+                "serializable" => IsolationLevel::Serializable,
+                "repeatable read" => IsolationLevel::RepeatableRead,
+                "read uncommitted" => IsolationLevel::ReadUncommitted,
+                _ => IsolationLevel::ReadCommitted,
             });
-            modes.is_uncommitted = value == "read uncommitted";
         }
         1 => modes.read_only = Some(value == "on"),
         _ => modes.deferrable = Some(value == "on"),
@@ -207,9 +208,12 @@ fn transaction_modes(name: &str, value: Option<&str>) -> SqlResult<Option<Modes>
 }
 
 fn joined(name: &str, values: &[String]) -> SqlResult<String> {
-    let takes_list = table::find(name)
-        .is_some_and(|position| matches!(SETTINGS[position].kind, table::Kind::List | table::Kind::Names));
-    if values.len() > 1 && !takes_list {
+    let kind = table::find(name).map(|position| &SETTINGS[position].kind);
+    if kind == Some(&table::Kind::Names) {
+        let names: Vec<String> = values.iter().map(|name| quote_ident(name)).collect();
+        return Ok(names.join(", "));
+    }
+    if values.len() > 1 && kind != Some(&table::Kind::List) {
         return Err(value::invalid(format!("SET {name} takes only one argument")));
     }
     Ok(values.join(", "))

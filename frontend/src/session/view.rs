@@ -18,7 +18,6 @@ use planner::{Severity, SqlError, SqlResult, Type};
 use rand::{Rng, SeedableRng};
 use storage::Datum;
 
-use super::lexer::{Kind, Lexer};
 use super::notify::{Notice, Pending};
 use super::settings::table::Kind as TableKind;
 use super::settings::{SETTINGS, Scope, Setting, table, value};
@@ -373,19 +372,7 @@ impl Shared {
 
 /// Splits a possibly qualified name; a database in front is left out.
 fn qualified(text: &str) -> Option<(Option<String>, String)> {
-    let mut lexer = Lexer::new(text);
-    let mut parts = Vec::new();
-    loop {
-        match lexer.token().ok()??.kind {
-            Kind::Word(name) | Kind::Quoted(name) => parts.push(name),
-            _ => return None,
-        }
-        match lexer.token().ok()? {
-            None => break,
-            Some(token) if token.kind == Kind::Symbol('.') => {}
-            Some(_) => return None,
-        }
-    }
+    let mut parts = planner::parse::dotted_name(text)?;
     let name = parts.pop()?;
     Some((parts.pop(), name))
 }

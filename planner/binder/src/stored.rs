@@ -113,7 +113,7 @@ pub fn relations_of(catalog: &Catalog, session: &dyn SessionView, text: &str) ->
         found: HashSet::new(),
     };
     for statement in parse::parse(text)? {
-        let _ = statement.ast.visit(&mut names);
+        let _ = statement.ast.tree().map(|tree| tree.visit(&mut names));
     }
     Ok(names.found)
 }
@@ -268,11 +268,10 @@ fn changed_by(text: &str, visitor: &mut impl VisitorMut<Break = ()>) -> SqlResul
         let _ = VisitMut::visit(&mut expr, visitor);
         return Ok(expr.to_string());
     }
-    let mut parsed = parse::parse(text)?;
-    let Some(statement) = parsed.pop() else {
+    let parsed = parse::parse(text)?;
+    let Some(mut ast) = parsed.last().and_then(|statement| statement.ast.tree()).cloned() else {
         return Ok(text.to_owned());
     };
-    let mut ast = ast::Statement::clone(&statement.ast);
     let _ = VisitMut::visit(&mut ast, visitor);
     Ok(ast.to_string())
 }

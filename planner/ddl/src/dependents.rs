@@ -200,7 +200,7 @@ impl Ddl<'_> {
         users.extend(generated.map(|(column, _)| Dependent::Column(table.clone(), column)));
         let mut found = Lost::all(users, &self.describe_column(table, at));
         let is_alone =
-            !table.is_partitioned() && matches!(&*self.statement.ast, Statement::AlterTable(alter) if alter.only);
+            !table.is_partitioned() && matches!(self.statement.ast.tree(), Some(Statement::AlterTable(alter)) if alter.only);
         // The column's own default goes with it, and so do those of children, unless it is dropped from ONLY this table.
         let family = match is_alone {
             true => vec![table.id],

@@ -122,7 +122,7 @@ impl<'a> Ddl<'a> {
     }
 
     async fn run(&self) -> SqlResult<Tag> {
-        match &*self.statement.ast {
+        match self.statement.ast.tree().expect("DDL has a tree") {
             Statement::CreateTable(create) if create.query.is_some() => self.create_table_as(create).await,
             Statement::CreateTable(create) => match family::change_of(&create.name) {
                 Some((change, name)) => self.change_family(change, &name, create).await,

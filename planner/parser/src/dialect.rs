@@ -183,14 +183,6 @@ impl Dialect for CambiumDialect {
         true
     }
 
-    fn supports_explain_with_utility_options(&self) -> bool {
-        true
-    }
-
-    fn supports_listen_notify(&self) -> bool {
-        true
-    }
-
     fn supports_exclude_constraint(&self) -> bool {
         true
     }
@@ -228,10 +220,6 @@ impl Dialect for CambiumDialect {
     }
 
     fn supports_order_by_using_operator(&self) -> bool {
-        true
-    }
-
-    fn supports_set_names(&self) -> bool {
         true
     }
 

@@ -67,7 +67,7 @@ pub fn change_of(value: &Expr) -> SqlResult<Option<Change>> {
 
 fn options(text: &str) -> SqlResult<Vec<SequenceOptions>> {
     let parsed = super::parse(&format!("ALTER SEQUENCE s {text}"))?;
-    match parsed.first().map(|parsed| &*parsed.ast) {
+    match parsed.first().and_then(|parsed| parsed.ast.tree()) {
         Some(Statement::CreateSequence {
             sequence_options,
             data_type: None,

@@ -1,15 +1,15 @@
 //! Parse: from a text to statements, with PostgreSQL's errors.
 //!
 //! ```text
-//!   text ── lexer ──► tokens ── split at `;` ──► tokens of one statement, counted from its start
-//!                                                    │ rewrite: clauses sqlparser's tree has no place for
-//!                                                    ▼
-//!                                      sqlparser with CambiumDialect ──► Statement
+//!   text ── lexer ──► tokens ── syntax check ── split at `;` ─┬─ command: recursive descent ─────────► Statement::Command, Explain
+//!                                                             └─ rewrite, sqlparser with our dialect ──► Statement::Query
 //! ```
 //!
-//! sqlparser's grammar is wide and forgiving; PostgreSQL's is exact. [`lexer`] follows scan.l, `dialect` and `forms`
-//! take over the places where users of PostgreSQL write something sqlparser reads differently or not at all, and
-//! `errors` turns what remains into `syntax error at or near "x"` with a position, `unsupported` into 0A000 what is PostgreSQL's.
+//! The text is read once, by [`lexer`]. PostgreSQL's own parser then checks the tokens (`syntax`) and reports syntax errors.
+//! What passes that check and cannot be parsed here is valid SQL that Cambium lacks, and raises 0A000 (`errors`).
+//!
+//! sqlparser reads queries, DML, expressions and type names. `dialect` and `rewrite` take over where it reads PostgreSQL's SQL
+//! differently or not at all.
 //!
 //! Limits: nesting is bounded by [`DEPTH_MAX`] and by the stack the parser may grow to, beyond is 54001. A literal may be
 //! as long as the text.
@@ -18,6 +18,8 @@ pub mod alter;
 mod arrange;
 mod balance;
 mod columns;
+pub mod command;
+mod compose;
 pub mod database;
 pub mod defaults;
 mod dialect;
@@ -45,9 +47,10 @@ use sqlparser::parser::{Parser, ParserOptions};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 use dialect::CambiumDialect;
+pub use compose::{cast_of, select_of};
 pub use names::fold;
 use planner_types::{self as types, SqlError, SqlResult, SqlState};
-pub use statement::Parsed;
+pub use statement::{Parsed, Statement};
 
 /// Option by which WITH NO DATA of a materialized view is known.
 pub const NO_DATA: &str = "no data";
@@ -61,21 +64,9 @@ pub const DEPTH_MAX: usize = 3000;
 /// # Errors
 /// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it; then as [`parse()`].
 pub fn parse_input(sql: &str) -> SqlResult<Vec<Parsed>> {
-    statements_of(sql, &checked_tokens(sql)?)
-}
-
-/// Checks the syntax of a text that a client wrote.
-///
-/// # Errors
-/// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it.
-pub fn check(sql: &str) -> SqlResult<()> {
-    checked_tokens(sql).map(drop)
-}
-
-fn checked_tokens(sql: &str) -> SqlResult<Vec<lexer::Lexeme>> {
     let (lexemes, malformed) = lexer::read(sql);
     syntax::check(sql, &lexemes, malformed)?;
-    Ok(lexemes)
+    statements_of(sql, &lexemes)
 }
 
 /// Splits and parses a text that Cambium wrote, such as the stored query of a view. Its syntax is not checked.
@@ -175,10 +166,26 @@ pub fn qualifies(text: &str, word: &str) -> SqlResult<bool> {
         .any(|pair| matches!(pair, [Token::Word(name), Token::Period] if name.value == word)))
 }
 
+/// The parts of a text that is a dotted name and nothing else, folded and without quotes.
+pub fn dotted_name(text: &str) -> Option<Vec<String>> {
+    let lexemes = lexer::tokenize(text).ok()?;
+    let parts = lexemes.split(|lexeme| lexeme.token.token == Token::Period);
+    let name = |part: &[lexer::Lexeme]| match (part.len(), &part.first()?.token.token) {
+        (1, Token::Word(word)) => Some(word.value.clone()),
+        _ => None,
+    };
+    parts.map(name).collect()
+}
+
 /// Parses one expression: a default, a check, an index key.
 pub fn parse_expression(text: &str) -> SqlResult<sqlparser::ast::Expr> {
     let lexemes = lexer::tokenize(text)?;
-    let tokens = rewrite::rewrite(lexemes.into_iter().map(|lexeme| lexeme.token).collect());
+    expression_of(text, lexemes.into_iter().map(|lexeme| lexeme.token).collect())
+}
+
+/// Parses all of some tokens of a text as an expression.
+fn expression_of(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Expr> {
+    let tokens = rewrite::rewrite(tokens);
     let dialect = CambiumDialect::new();
     let mut parser = parser(&dialect, tokens);
     let expr = parser
@@ -197,7 +204,28 @@ fn parser<'a>(dialect: &'a CambiumDialect, tokens: Vec<TokenWithSpan>) -> Parser
         .with_tokens_with_locations(tokens)
 }
 
-fn parse_one(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Statement> {
+/// Parses the tokens of one statement, whose spans count from the start of `text`.
+fn parse_one(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<Statement> {
+    let verb = match tokens.first().map(|token| &token.token) {
+        Some(Token::Word(word)) if word.quote_style.is_none() => word.value.as_str(),
+        _ => "",
+    };
+    let dialect = CambiumDialect::new();
+    if let Some(read) = command::starting_with(verb) {
+        let mut reader = command::Reader::new(text, tokens, &dialect);
+        reader.advance();
+        let command = read(&mut reader)?;
+        reader.end()?;
+        return Ok(Statement::Command(Arc::new(command)));
+    }
+    if verb == "explain" {
+        let explain = command::explain(&mut command::Reader::new(text, tokens, &dialect))?;
+        return Ok(Statement::Explain(Box::new(explain)));
+    }
+    Ok(Statement::Query(Box::new(parse_tree(text, tokens)?)))
+}
+
+fn parse_tree(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Statement> {
     let tokens = merge::rewrite(traversal::rewrite(tokens)).map_err(|at| errors::unread_at(text, at))?;
     let tokens = rewrite::rewrite(arrange::arrange(columns::rewrite(like::rewrite(family::rewrite(
         identity::rewrite(roles::rewrite(defaults::rewrite(tokens))),

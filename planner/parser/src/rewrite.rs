@@ -213,14 +213,8 @@ impl Rewriter<'_> {
         if !matches!(self.token(1), Token::Word(_)) {
             return false;
         }
-        let is_explained = is_keyword(&self.input[0].token, Keyword::EXPLAIN);
         match self.out.last().map(|token| &token.token) {
             None | Some(Token::LParen) => true,
-            Some(Token::RParen) => is_explained,
-            Some(Token::Word(word)) if is_explained && word.quote_style.is_none() => matches!(
-                word.keyword,
-                Keyword::EXPLAIN | Keyword::ANALYZE | Keyword::VERBOSE | Keyword::UNION | Keyword::ALL
-            ),
             Some(Token::Word(word)) => {
                 word.quote_style.is_none()
                     && matches!(

@@ -2,10 +2,33 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::Statement;
+use sqlparser::ast;
+
+use crate::command::{Command, Explain};
+
+/// A statement.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Statement {
+    /// One that sqlparser reads.
+    Query(Box<ast::Statement>),
+    /// One that the session runs by itself.
+    Command(Arc<Command>),
+    /// EXPLAIN
+    Explain(Box<Explain>),
+}
+
+impl Statement {
+    /// Its tree, if sqlparser read it.
+    pub fn tree(&self) -> Option<&ast::Statement> {
+        match self {
+            Statement::Query(tree) => Some(tree),
+            Statement::Command(_) | Statement::Explain(_) => None,
+        }
+    }
+}
 
 /// One statement of a text.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     /// Syntax tree.
     pub ast: Arc<Statement>,

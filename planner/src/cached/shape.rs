@@ -355,7 +355,57 @@ fn quoted_end(bytes: &[u8], start: usize) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use sqlparser::tokenizer::Token;
+
     use super::*;
+    use crate::parse::lexer;
+
+    /// Fragments that meet at every kind of token boundary.
+    const FRAGMENTS: &[&str] = &[
+        " ", " ", " ", "\n", "\t", "\x0c", "a", "e", "E", "u", "b", "é", "where", "1", "42", "3000000000", "1.5", ".", "1e3", "'x'",
+        "''", "'", "'1 \"'", "\"q\"", "\"1'\"", "\"", "-", "-", "+", "*", "/", "<", "=", "@", "&", "(", ")", "[", "]", ",", "::",
+        ":", ";", "$", "\\", "\x01",
+    ];
+
+    /// The lexer's tokens of a text that are not part of a literal.
+    fn other_tokens(text: &str, shape: &Shape) -> Option<Vec<Token>> {
+        let is_lifted = |at: usize| shape.literals.iter().any(|literal| (literal.start..literal.end).contains(&at));
+        let others = lexer::tokenize(text).ok()?.into_iter().filter(|lexeme| !is_lifted(lexeme.start));
+        Some(others.map(|lexeme| lexeme.token.token).collect())
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(20_000))]
+
+        /// The scanner's literals are the lexer's, and another text of the same shape has the same other tokens.
+        #[test]
+        fn the_scanner_agrees_with_the_lexer(fragments in prop::collection::vec(prop::sample::select(FRAGMENTS), 0..8)) {
+            let text = format!("select {}", fragments.concat());
+            let Some(shape) = Shape::of(&text, &[]) else { return Ok(()) };
+
+            let mut other = text.clone();
+            for literal in shape.literals.iter().rev() {
+                let value = ["7", "4000000000", "0.25", "'it''s'"][literal.kind as usize - 1];
+                other.replace_range(literal.start..literal.end, value);
+            }
+            if let Some(same) = Shape::of(&other, &[]).filter(|same| same.key == shape.key) {
+                prop_assert_eq!(other_tokens(&text, &shape), other_tokens(&other, &same));
+            }
+
+            // A malformed text is never cached, so its shape finds no plan.
+            let Ok(lexemes) = lexer::tokenize(&text) else { return Ok(()) };
+            let is_literal = |at: &usize| matches!(lexemes[*at].token.token, Token::Number(..) | Token::SingleQuotedString(_));
+            let literals: Vec<usize> = (0..lexemes.len()).filter(is_literal).collect();
+            prop_assert_eq!(literals.len(), shape.literals.len());
+            for (at, literal) in literals.into_iter().zip(&shape.literals) {
+                let (lexeme, before) = (&lexemes[at], &lexemes[at - 1]);
+                let has_sign = before.token.token == Token::Minus && before.start == literal.start;
+                prop_assert!(lexeme.end == literal.end && (has_sign || lexeme.start == literal.start));
+                prop_assert_eq!(literal.kind == Kind::Text, matches!(lexeme.token.token, Token::SingleQuotedString(_)));
+            }
+        }
+    }
 
     fn shape(text: &str) -> Option<(String, Vec<String>)> {
         let shape = Shape::of(text, &[])?;

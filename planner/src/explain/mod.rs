@@ -31,8 +31,7 @@ use self::node::{DescribedPlan, Measure, Node, Target};
 use self::options::{Format, Options};
 use self::show::{Shown, View};
 use crate::bound::{ColumnId, Modify, ModifyKind, Query, Rel};
-use crate::catalog::Catalog;
-use crate::eval::SessionView;
+use crate::parse::{self, command};
 use crate::modify;
 use crate::relational::build::describe::modify_description;
 use crate::relational::operators::modify::ModifyPlan;
@@ -51,13 +50,16 @@ pub(crate) struct Explain {
 }
 
 impl Explain {
-    /// The statement inside of an EXPLAIN, `None` for other statements.
-    pub(crate) fn inner(statement: &Parsed) -> Option<Parsed> {
-        let Statement::Explain { statement: inner, .. } = &*statement.ast else {
-            return None;
+    /// The statement that an EXPLAIN plans.
+    ///
+    /// # Errors
+    /// 0A000 for a command, such as DECLARE.
+    pub(crate) fn inner(written: &command::Explain, outer: &Parsed) -> SqlResult<Parsed> {
+        let Some(tree) = written.statement.tree() else {
+            return Err(SqlError::unsupported("EXPLAIN of this statement").hint("Explain the query itself."));
         };
         // What fills a new table is planned like the query itself.
-        let ast = match &**inner {
+        let tree = match tree {
             Statement::CreateTable(CreateTable { query: Some(query), .. }) => Statement::Query(query.clone()),
             Statement::CreateView(CreateView {
                 materialized: true,
@@ -66,10 +68,10 @@ impl Explain {
             }) => Statement::Query(query.clone()),
             other => other.clone(),
         };
-        Some(Parsed {
-            ast: Arc::new(ast),
-            text: statement.text.clone(),
-            offset: statement.offset,
+        Ok(Parsed {
+            ast: Arc::new(parse::Statement::Query(Box::new(tree))),
+            text: outer.text.clone(),
+            offset: outer.offset,
         })
     }
 
@@ -77,21 +79,15 @@ impl Explain {
     ///
     /// # Errors
     /// Options that are unknown, or contradict each other; statements that have no plan.
-    pub(crate) fn new(
-        statement: &Parsed,
-        _catalog: &Catalog,
-        _session: &dyn SessionView,
-        inner: Prepared,
-    ) -> SqlResult<Explain> {
-        let options = Options::of(statement)?;
+    pub(crate) fn new(written: &command::Explain, offset: u32, inner: Prepared) -> SqlResult<Explain> {
+        let options = Options::of(&written.options, offset)?;
         if let Plan::Ddl(_) = &*inner.plan {
             return Err(
                 SqlError::new(SqlState::SYNTAX_ERROR, "this statement cannot be explained")
                     .hint("EXPLAIN takes SELECT, INSERT, UPDATE, DELETE and VALUES."),
             );
         }
-        let makes_table = matches!(&*statement.ast, Statement::Explain { statement, .. }
-            if matches!(&**statement, Statement::CreateTable(_) | Statement::CreateView(_)));
+        let makes_table = matches!(written.statement.tree(), Some(Statement::CreateTable(_) | Statement::CreateView(_)));
         if makes_table && (options.analyze || options.locks) {
             return Err(SqlError::unsupported("EXPLAIN ANALYZE of CREATE TABLE AS").hint("Explain the query itself."));
         }

@@ -1,9 +1,6 @@
-//! Options of EXPLAIN: both spellings (`EXPLAIN ANALYZE VERBOSE`, `EXPLAIN (ANALYZE, FORMAT JSON)`), with PostgreSQL's checks.
+//! Options of EXPLAIN, with PostgreSQL's checks.
 
-use sqlparser::ast::{Expr, Ident, Statement, UnaryOperator, UtilityOption, Value};
-use sqlparser::tokenizer::Location;
-
-use crate::statement::Parsed;
+use crate::parse::command::ExplainOption;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// How the plan is written.
@@ -35,11 +32,11 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Reads the options of a statement.
+    /// Reads the options of a statement that begins `offset` characters into its text.
     ///
     /// # Errors
     /// 42601 and 22023, as PostgreSQL raises them.
-    pub(crate) fn of(statement: &Parsed) -> SqlResult<Options> {
+    pub(crate) fn of(options: &[ExplainOption], offset: u32) -> SqlResult<Options> {
         let mut chosen = Options {
             analyze: false,
             verbose: false,
@@ -50,41 +47,32 @@ impl Options {
             locks: false,
             format: Format::Text,
         };
-        let Statement::Explain {
-            analyze,
-            verbose,
-            options,
-            ..
-        } = &*statement.ast
-        else {
-            return Ok(chosen);
-        };
-        (chosen.analyze, chosen.verbose) = (*analyze, *verbose);
         let (mut timing, mut summary, mut wal) = (None, None, false);
-        for option in options.iter().flatten() {
-            let name = option.name.value.to_ascii_lowercase();
+        for option in options {
+            let name = &option.name;
+            let position = option.position.map(|position| position + offset);
             match name.as_str() {
-                "analyze" => chosen.analyze = boolean(&name, option)?,
-                "verbose" => chosen.verbose = boolean(&name, option)?,
-                "costs" => chosen.costs = boolean(&name, option)?,
-                "buffers" => chosen.buffers = boolean(&name, option)?,
-                "locks" => chosen.locks = boolean(&name, option)?,
-                "wal" => wal = boolean(&name, option)?,
+                "analyze" => chosen.analyze = boolean(option)?,
+                "verbose" => chosen.verbose = boolean(option)?,
+                "costs" => chosen.costs = boolean(option)?,
+                "buffers" => chosen.buffers = boolean(option)?,
+                "locks" => chosen.locks = boolean(option)?,
+                "wal" => wal = boolean(option)?,
                 "settings" => {
-                    if boolean(&name, option)? {
+                    if boolean(option)? {
                         return Err(SqlError::unsupported("EXPLAIN option SETTINGS")
                             .hint("SHOW prints a setting, and pg_settings all of them."));
                     }
                 }
-                "timing" => timing = Some(boolean(&name, option)?),
-                "summary" => summary = Some(boolean(&name, option)?),
-                "format" => chosen.format = format(option, statement)?,
+                "timing" => timing = Some(boolean(option)?),
+                "summary" => summary = Some(boolean(option)?),
+                "format" => chosen.format = format(option, position)?,
                 _ => {
                     return Err(SqlError::new(
                         SqlState::SYNTAX_ERROR,
                         format!("unrecognized EXPLAIN option \"{name}\""),
                     )
-                    .at(position(statement, &option.name)));
+                    .at(position));
                 }
             }
         }
@@ -112,8 +100,8 @@ fn requires_analyze(option: &str) -> SqlError {
     )
 }
 
-fn format(option: &UtilityOption, statement: &Parsed) -> SqlResult<Format> {
-    let Some(text) = option.arg.as_ref().and_then(word) else {
+fn format(option: &ExplainOption, position: Option<u32>) -> SqlResult<Format> {
+    let Some(text) = &option.value else {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "format requires a parameter"));
     };
     match text.as_str() {
@@ -127,53 +115,11 @@ fn format(option: &UtilityOption, statement: &Parsed) -> SqlResult<Format> {
             SqlState::INVALID_PARAMETER_VALUE,
             format!("unrecognized value for EXPLAIN option \"format\": \"{text}\""),
         )
-        .at(position(statement, &option.name))),
+        .at(position)),
     }
 }
 
-/// The word or number an option is given.
-fn word(arg: &Expr) -> Option<String> {
-    match arg {
-        Expr::Identifier(name) => Some(match name.quote_style {
-            Some(_) => name.value.clone(),
-            None => name.value.to_ascii_lowercase(),
-        }),
-        Expr::Value(value) => match &value.value {
-            Value::SingleQuotedString(text) | Value::Number(text, _) => Some(text.clone()),
-            Value::Boolean(value) => Some(value.to_string()),
-            _ => None,
-        },
-        Expr::UnaryOp {
-            op: UnaryOperator::Minus,
-            expr,
-        } => word(expr).map(|number| format!("-{number}")),
-        _ => None,
-    }
-}
-
-/// A Boolean option: no argument is true.
-pub(crate) fn boolean(name: &str, option: &UtilityOption) -> SqlResult<bool> {
-    let Some(arg) = &option.arg else { return Ok(true) };
-    match word(arg).map(|word| word.to_ascii_lowercase()).as_deref() {
-        Some("true" | "on" | "1") => Ok(true),
-        Some("false" | "off" | "0") => Ok(false),
-        _ => Err(SqlError::new(
-            SqlState::SYNTAX_ERROR,
-            format!("{name} requires a Boolean value"),
-        )),
-    }
-}
-
-/// Character position of a name in the client's text.
-fn position(statement: &Parsed, name: &Ident) -> Option<u32> {
-    let Location { line, column } = name.span.start;
-    let before = match line {
-        0 => return None,
-        1 => 0,
-        line => {
-            let mut breaks = statement.text.chars().enumerate().filter(|(_, c)| *c == '\n');
-            breaks.nth(line as usize - 2)?.0 as u32 + 1
-        }
-    };
-    Some(statement.offset + before + column as u32)
+fn boolean(option: &ExplainOption) -> SqlResult<bool> {
+    let message = || format!("{} requires a Boolean value", option.name);
+    option.boolean().ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, message()))
 }

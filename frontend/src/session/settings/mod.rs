@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use planner::parse::command::Scope;
 use planner::types::Style;
 use planner::{SqlError, SqlResult, SqlState};
 use txn::Isolation;
@@ -69,15 +70,6 @@ const MEANINGLESS: [&str; 7] = [
     "lock_timeout",
     "statement_timeout",
 ];
-
-/// How long a change lasts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// The session (from COMMIT on).
-    Session,
-    /// The transaction.
-    Local,
-}
 
 /// Settings of one session.
 #[derive(Clone, Debug, Default)]

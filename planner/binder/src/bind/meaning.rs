@@ -159,7 +159,7 @@ impl Binder<'_> {
     pub fn shown_query(&mut self, view: &Relation) -> Option<ShownQuery> {
         let text: Arc<str> = view.view.as_deref()?.into();
         let parsed = crate::parse::parse(&text).ok()?;
-        let sql::Statement::Query(query) = &*parsed.first()?.ast else {
+        let sql::Statement::Query(query) = parsed.first()?.ast.tree()? else {
             return None;
         };
         self.source = Source::statement(text, 0);

@@ -1,5 +1,6 @@
 //! Positions: from sqlparser's spans to character positions, and places of tokens that its tree does not keep.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use sqlparser::tokenizer::{Location, Span};
@@ -19,6 +20,8 @@ pub(super) struct Source {
     hidden: bool,
     /// Character where each line starts.
     lines: Arc<OnceLock<Vec<u32>>>,
+    /// Bytes of each token, found when a position is first searched for.
+    tokens: Arc<OnceLock<Vec<Range<usize>>>>,
 }
 
 impl Source {
@@ -29,6 +32,7 @@ impl Source {
             offset,
             hidden: false,
             lines: Arc::default(),
+            tokens: Arc::default(),
         }
     }
 
@@ -39,6 +43,7 @@ impl Source {
             offset: 0,
             hidden: true,
             lines: Arc::default(),
+            tokens: Arc::default(),
         }
     }
 
@@ -76,6 +81,23 @@ impl Source {
         self.text.char_indices().nth(character).map(|(byte, _)| byte)
     }
 
+    fn tokens(&self) -> &[Range<usize>] {
+        self.tokens.get_or_init(|| {
+            let lexemes = lexer::tokenize(&self.text).unwrap_or_default();
+            lexemes.iter().map(lexer::Lexeme::bytes).collect()
+        })
+    }
+
+    /// The tokens that end at or before a position, and the others.
+    fn tokens_around(&self, position: u32) -> Option<[&[Range<usize>]; 2]> {
+        let (byte, tokens) = (self.byte(position)?, self.tokens());
+        Some(tokens.split_at(tokens.partition_point(|token| token.end <= byte)).into())
+    }
+
+    fn is_spelled(&self, token: &Range<usize>, word: &str) -> bool {
+        self.text[token.clone()].eq_ignore_ascii_case(word)
+    }
+
     fn position_of_byte(&self, byte: usize) -> u32 {
         self.text[..byte].chars().count() as u32 + self.offset + 1
     }
@@ -92,13 +114,10 @@ impl Binder<'_> {
     /// Used for operators and `::`, whose places sqlparser's tree drops: `after` is the position of the left operand's last
     /// known token, so what opens behind it belongs to the left operand.
     pub(super) fn find_after(&self, after: Option<u32>, tokens: &[&str]) -> Option<u32> {
-        let start = self.source.byte(after?)?;
-        // From the text's start: the place may be inside of a literal, which has no beginning then.
-        let lexemes = lexer::tokenize(&self.source.text).ok()?;
+        let [_, rest] = self.source.tokens_around(after?)?;
         let mut depth = 0usize;
-        let rest = lexemes.iter().skip_while(|lexeme| lexeme.end <= start);
-        for (i, lexeme) in rest.enumerate() {
-            let text = &self.source.text[lexeme.start..lexeme.end];
+        for (i, lexeme) in rest.iter().enumerate() {
+            let text = &self.source.text[lexeme.clone()];
             match text {
                 "(" | "[" => depth += 1,
                 ")" | "]" => depth = depth.saturating_sub(1),
@@ -113,35 +132,23 @@ impl Binder<'_> {
 
     /// Position of the first place where these words follow each other.
     pub(super) fn find_sequence(&self, words: &[&str]) -> Option<u32> {
-        let lexemes = lexer::tokenize(&self.source.text).ok()?;
-        let spelled =
-            |lexeme: &lexer::Lexeme, word: &str| self.source.text[lexeme.start..lexeme.end].eq_ignore_ascii_case(word);
-        let found = lexemes
-            .windows(words.len())
-            .find(|window| window.iter().zip(words).all(|(lexeme, word)| spelled(lexeme, word)))?;
+        let mut windows = self.source.tokens().windows(words.len());
+        let found = windows.find(|window| window.iter().zip(words).all(|(token, word)| self.source.is_spelled(token, word)))?;
         Some(self.source.position_of_byte(found.first()?.start))
     }
 
     /// The syntax error of the last place where a word stands, spelled as it is there.
     pub(super) fn syntax_error_at(&self, word: &str) -> SqlError {
-        let lexemes = lexer::tokenize(&self.source.text).unwrap_or_default();
-        let spelled = |lexeme: &lexer::Lexeme| &self.source.text[lexeme.start..lexeme.end];
-        let found = lexemes
-            .iter()
-            .rfind(|lexeme| spelled(lexeme).eq_ignore_ascii_case(word));
-        let written = found.map_or(word, spelled);
+        let found = self.source.tokens().iter().rfind(|token| self.source.is_spelled(token, word));
+        let written = found.map_or(word, |token| &self.source.text[token.clone()]);
         let position = found.map(|lexeme| self.source.position_of_byte(lexeme.start));
         SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{written}\"")).at(position)
     }
 
     /// Position of the nearest token spelled `token` before a position.
     pub(super) fn find_before(&self, before: Option<u32>, token: &str) -> Option<u32> {
-        let end = self.source.byte(before?)?;
-        let lexemes = lexer::tokenize(&self.source.text[..end]).ok()?;
-        let found = lexemes
-            .iter()
-            .rev()
-            .find(|lexeme| self.source.text[lexeme.start..lexeme.end].eq_ignore_ascii_case(token))?;
+        let [earlier, _] = self.source.tokens_around(before?)?;
+        let found = earlier.iter().rfind(|found| self.source.is_spelled(found, token))?;
         Some(self.source.position_of_byte(found.start))
     }
 }

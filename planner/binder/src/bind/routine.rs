@@ -95,7 +95,7 @@ impl Binder<'_> {
             Some(origin) => Source::statement(statement.text.clone(), origin + statement.offset),
             None => Source::stored(&statement.text),
         };
-        let mut bound = self.bind_any(&statement.ast)?;
+        let mut bound = self.bind_any(super::statement::tree_of(statement)?)?;
         if bound.parameters.len() > known {
             return Err(SqlError::new(
                 SqlState::UNDEFINED_PARAMETER,
@@ -123,7 +123,7 @@ impl Binder<'_> {
         let [statement] = statements.as_slice() else {
             return Ok(None);
         };
-        if !matches!(&*statement.ast, sql::Statement::Query(_)) || is_row(result.oid) || result.oid == oid::VOID {
+        if !matches!(statement.ast.tree(), Some(sql::Statement::Query(_))) || is_row(result.oid) || result.oid == oid::VOID {
             return Ok(None);
         }
         let bound = self.bind_routine(routine, statement, None, None)?;
@@ -227,8 +227,8 @@ impl Binder<'_> {
         };
         let statements = routine.statements()?;
         let query = match statements.as_slice() {
-            [statement] => match &*statement.ast {
-                sql::Statement::Query(query) if query.with.is_none() && query.locks.is_empty() => (statement, query),
+            [statement] => match statement.ast.tree() {
+                Some(sql::Statement::Query(query)) if query.with.is_none() && query.locks.is_empty() => (statement, query),
                 _ => return Ok(None),
             },
             _ => return Ok(None),

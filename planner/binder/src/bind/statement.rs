@@ -74,7 +74,7 @@ impl Binder<'_> {
     /// # Errors
     /// PostgreSQL's, with positions in the client's text; 0A000 for other statements.
     pub fn bind_statement(&mut self, statement: &Parsed) -> SqlResult<BoundStatement> {
-        self.bind_ast(&statement.ast, &statement.text, statement.offset)
+        self.bind_ast(tree_of(statement)?, &statement.text, statement.offset)
     }
 
     /// Binds a statement that stands inside another one (EXPLAIN, CREATE TABLE AS, DECLARE): `text` and `offset` are the outer
@@ -288,6 +288,14 @@ fn kind_of(ast: &sql::Statement) -> SqlResult<StatementKind> {
         sql::Statement::Merge(_) => Ok(StatementKind::Merge),
         _ => Err(unsupported(ast)),
     }
+}
+
+/// The tree of a statement; 0A000, naming its first word, for one that has none to bind.
+pub(super) fn tree_of(statement: &Parsed) -> SqlResult<&sql::Statement> {
+    statement.ast.tree().ok_or_else(|| {
+        let verb = statement.text.split(|c: char| !c.is_ascii_alphabetic()).next();
+        SqlError::unsupported(format!("{} in this place", verb.unwrap_or_default().to_ascii_uppercase()))
+    })
 }
 
 /// 0A000 that names the statement by the keywords it begins with: `CREATE FUNCTION is not supported`.

@@ -48,7 +48,7 @@ impl Binder<'_> {
         }
         let text = view.view.as_deref().unwrap_or_default();
         let parsed = crate::parse::parse(text)?;
-        let Some(sql::Statement::Query(ast)) = parsed.first().map(|statement| &*statement.ast) else {
+        let Some(sql::Statement::Query(ast)) = parsed.first().and_then(|statement| statement.ast.tree()) else {
             return Err(SqlError::new(
                 SqlState::DATA_CORRUPTED,
                 format!("the definition of view \"{}\" is not a query", view.name),

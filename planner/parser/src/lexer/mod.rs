@@ -1,9 +1,9 @@
 //! Lexer: PostgreSQL's lexical rules, giving sqlparser's tokens.
 //!
-//! sqlparser's own tokenizer splits operators, strings and numbers by rules of its own. PostgreSQL's are few and exact
-//! (scan.l): the longest operator, which gives up a trailing `+` or `-` unless a character says that it is not SQL's;
-//! adjacent strings joined across a newline; `E''`, `U&''`, `$tag$`; folding of unquoted names to lower case and their
-//! truncation to 63 bytes. So names arrive folded and everybody behind the lexer compares them as they are.
+//! sqlparser's own tokenizer splits operators, strings and numbers by rules of its own. These are the rules of the manual's
+//! chapter "Lexical Structure": the longest operator, with limits on a final `+` or `-`; adjacent strings joined across a
+//! newline; `E''`, `U&''`, `$tag$`; folding of unquoted names to lower case and their truncation to 63 bytes. Names arrive
+//! folded, so later stages compare them as they are.
 
 mod quoted;
 
@@ -370,26 +370,21 @@ impl Lexer<'_> {
         Err(self.syntax_error_at(start, start + 1))
     }
 
-    /// The longest operator, by the rules of scan.l.
+    /// The longest operator. It holds no start of a comment, and ends in a sign only if it is that sign alone or has a
+    /// character that standard SQL's operators lack: `a*-b` is a product, while `a@-b` has the operator `@-`.
     fn operator(&mut self) -> Token {
         let start = self.at;
-        let mut end = start;
-        while end < self.bytes.len() && is_operator(self.bytes[end]) {
-            // A comment ends an operator.
-            if end > start && matches!(&self.bytes[end..], [b'-', b'-', ..] | [b'/', b'*', ..]) {
-                break;
-            }
-            end += 1;
-        }
-        let free = |text: &[u8]| {
-            text.iter()
-                .any(|b| matches!(b, b'~' | b'!' | b'@' | b'#' | b'^' | b'&' | b'|' | b'`' | b'?' | b'%'))
+        let is_comment = |at: usize| matches!(self.bytes[at..], [b'-', b'-', ..] | [b'/', b'*', ..]);
+        let ends = |at: usize| !is_operator(self.bytes[at]) || is_comment(at);
+        let end = (start + 1..self.bytes.len()).find(|at| ends(*at));
+        let run = &self.sql[start..end.unwrap_or(self.bytes.len())];
+        let is_standard = run.bytes().all(|byte| b"+-*/<>=".contains(&byte));
+        let length = match is_standard {
+            true => run.trim_end_matches(['+', '-']).len().max(1),
+            false => run.len(),
         };
-        while end - start > 1 && matches!(self.bytes[end - 1], b'+' | b'-') && !free(&self.bytes[start..end - 1]) {
-            end -= 1;
-        }
-        self.at = end;
-        operator_token(&self.sql[start..end])
+        self.at += length;
+        operator_token(&run[..length])
     }
 }
 

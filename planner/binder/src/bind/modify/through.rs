@@ -146,7 +146,7 @@ impl Binder<'_> {
                 ));
             }
             let parsed = crate::parse::parse(at.view.as_deref().unwrap_or_default())?;
-            let Some(sql::Statement::Query(query)) = parsed.first().map(|statement| &*statement.ast) else {
+            let Some(sql::Statement::Query(query)) = parsed.first().and_then(|statement| statement.ast.tree()) else {
                 return refuse(SINGLE);
             };
             let select = match simple_select(query) {

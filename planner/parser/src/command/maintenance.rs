@@ -3,9 +3,10 @@
 //! Versions nobody can see are collected all the time, and plans are chosen from the data itself; so these commands have
 //! nothing left to do. They check what they are given, because scripts rely on their errors.
 
-use planner::SqlResult;
+use sqlparser::tokenizer::Token;
 
-use super::{Command, Parser};
+use super::{Command, Reader};
+use crate::SqlResult;
 
 /// A table named by VACUUM or ANALYZE.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,44 +22,26 @@ pub struct Named {
 }
 
 /// After VACUUM or ANALYZE.
-pub fn maintain(parser: &mut Parser<'_>, tag: &'static str) -> SqlResult<Command> {
-    if parser.at_symbol('(') {
-        parser.parenthesised()?;
+pub(super) fn maintain(reader: &mut Reader<'_>, tag: &'static str) -> SqlResult<Command> {
+    if reader.take_token(&Token::LParen) {
+        reader.take_until(&[Token::RParen]);
+        reader.expect_token(&Token::RParen)?;
     } else {
         let words: &[&'static str] = if tag == "VACUUM" {
             &["full", "freeze", "verbose", "analyze", "analyse"]
         } else {
             &["verbose"]
         };
-        while parser.take_any(words).is_some() {}
+        while reader.take_any(words).is_some() {}
     }
-    let mut tables = Vec::new();
-    while !parser.at_end() {
-        tables.push(table(parser)?);
-        if !parser.take_symbol(',') {
-            break;
-        }
-    }
+    let tables = if reader.at_end() { Vec::new() } else { reader.list(table)? };
     Ok(Command::Maintain { tag, tables })
 }
 
-fn table(parser: &mut Parser<'_>) -> SqlResult<Named> {
-    let position = parser.position();
-    let mut name = parser.name()?;
-    let mut schema = None;
-    while parser.take_symbol('.') {
-        schema = Some(std::mem::replace(&mut name, parser.name()?));
-    }
-    let mut columns = Vec::new();
-    if parser.take_symbol('(') {
-        loop {
-            columns.push(parser.name()?);
-            if !parser.take_symbol(',') {
-                break;
-            }
-        }
-        parser.expect_symbol(')')?;
-    }
+fn table(reader: &mut Reader<'_>) -> SqlResult<Named> {
+    let position = reader.position();
+    let (schema, name) = reader.qualified_name()?;
+    let columns = reader.maybe_list(Reader::name)?.unwrap_or_default();
     Ok(Named {
         schema,
         name,
@@ -69,7 +52,7 @@ fn table(parser: &mut Parser<'_>) -> SqlResult<Named> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parse;
+    use super::super::tests::parse;
     use super::*;
 
     #[test]
@@ -79,7 +62,7 @@ mod tests {
             "vacuum (full, analyze) s.t(a, b), u",
             "analyze verbose s.t (a,b), u",
         ] {
-            let Some(Command::Maintain { tables, .. }) = parse(text).unwrap() else {
+            let Command::Maintain { tables, .. } = parse(text).unwrap() else {
                 panic!("{text}")
             };
             assert_eq!(
@@ -90,7 +73,7 @@ mod tests {
         }
         assert!(matches!(
             parse("vacuum").unwrap(),
-            Some(Command::Maintain { tag: "VACUUM", .. })
+            Command::Maintain { tag: "VACUUM", .. }
         ));
     }
 }

@@ -1,12 +1,12 @@
 //! DECLARE, FETCH and MOVE.
 
-use planner::SqlResult;
+use sqlparser::tokenizer::Token;
 
-use super::{Command, Parser, Piece};
-use crate::session::lexer::Kind;
+use super::{Command, Reader};
+use crate::{Parsed, SqlResult};
 
 /// DECLARE … CURSOR
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Declare {
     /// Name.
     pub name: String,
@@ -17,7 +17,7 @@ pub struct Declare {
     /// WITH HOLD
     pub is_held: bool,
     /// The query.
-    pub query: Piece,
+    pub query: Parsed,
 }
 
 /// Which rows FETCH wants. Counts of `i64::MAX` mean all.
@@ -37,70 +37,70 @@ pub enum Direction {
 pub const ALL: i64 = i64::MAX;
 
 /// After DECLARE.
-pub fn declare(parser: &mut Parser<'_>) -> SqlResult<Command> {
-    let name = parser.name()?;
+pub(super) fn declare(reader: &mut Reader<'_>) -> SqlResult<Command> {
+    let name = reader.name()?;
     let (mut is_binary, mut scroll) = (false, None);
     loop {
-        match parser.take_any(&["binary", "insensitive", "asensitive", "scroll", "no"]) {
+        match reader.take_any(&["binary", "insensitive", "asensitive", "scroll", "no"]) {
             Some("binary") => is_binary = true,
             Some("scroll") => scroll = Some(true),
             Some("no") => {
-                parser.expect("scroll")?;
+                reader.expect("scroll")?;
                 scroll = Some(false);
             }
             Some(_) => {}
             None => break,
         }
     }
-    parser.expect("cursor")?;
-    let is_held = match parser.take_any(&["with", "without"]) {
+    reader.expect("cursor")?;
+    let is_held = match reader.take_any(&["with", "without"]) {
         Some(word) => {
-            parser.expect("hold")?;
+            reader.expect("hold")?;
             word == "with"
         }
         None => false,
     };
-    parser.expect("for")?;
+    reader.expect("for")?;
     Ok(Command::Declare(Declare {
         name,
         is_binary,
         scroll,
         is_held,
-        query: parser.remainder()?,
+        query: reader.separate_statement()?,
     }))
 }
 
 /// After FETCH or MOVE.
-pub fn fetch(parser: &mut Parser<'_>, is_move: bool) -> SqlResult<Command> {
-    let direction = direction(parser)?;
-    parser.take_any(&["from", "in"]);
+pub(super) fn fetch(reader: &mut Reader<'_>, is_move: bool) -> SqlResult<Command> {
+    let direction = direction(reader)?;
+    reader.take_any(&["from", "in"]);
     Ok(Command::Fetch {
-        cursor: parser.name()?,
+        cursor: reader.name()?,
         direction,
         is_move,
     })
 }
 
-fn direction(parser: &mut Parser<'_>) -> SqlResult<Direction> {
-    if matches!(parser.peek(), Some(Kind::Number(_) | Kind::Symbol('-' | '+'))) {
-        return Ok(forward(parser.integer()?));
+fn direction(reader: &mut Reader<'_>) -> SqlResult<Direction> {
+    if reader.at_number() {
+        return Ok(forward(reader.integer()?));
     }
     // The words are not reserved: a lone one is the cursor's name.
-    if parser.peek_at(1).is_none() {
+    if *reader.peek_at(1) == Token::EOF {
         return Ok(Direction::Forward(1));
     }
     let words = [
         "next", "prior", "first", "last", "absolute", "relative", "all", "forward", "backward",
     ];
-    Ok(match parser.take_any(&words) {
+    Ok(match reader.take_any(&words) {
         Some("next") | None => Direction::Forward(1),
         Some("prior") => Direction::Backward(1),
         Some("first") => Direction::Absolute(1),
         Some("last") => Direction::Absolute(-1),
-        Some("absolute") => Direction::Absolute(parser.integer()?),
-        Some("relative") => Direction::Relative(parser.integer()?),
-        Some("forward") => forward(count(parser)?),
-        Some("backward") => match count(parser)? {
+        Some("absolute") => Direction::Absolute(reader.integer()?),
+        Some("relative") => Direction::Relative(reader.integer()?),
+        Some("forward") => forward(count(reader)?),
+        Some("backward") => match count(reader)? {
             count if count < 0 => Direction::Forward(-count),
             count => Direction::Backward(count),
         },
@@ -116,23 +116,20 @@ fn forward(count: i64) -> Direction {
     }
 }
 
-fn count(parser: &mut Parser<'_>) -> SqlResult<i64> {
-    if parser.take("all") {
+fn count(reader: &mut Reader<'_>) -> SqlResult<i64> {
+    if reader.take("all") {
         return Ok(ALL);
     }
-    match parser.peek() {
-        Some(Kind::Number(_) | Kind::Symbol('-' | '+')) => parser.integer(),
-        _ => Ok(1),
-    }
+    if reader.at_number() { reader.integer() } else { Ok(1) }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::parse;
+    use super::super::tests::parse;
     use super::*;
 
     fn direction_of(text: &str) -> Direction {
-        match parse(text).unwrap().unwrap() {
+        match parse(text).unwrap() {
             Command::Fetch { direction, .. } => direction,
             other => panic!("{other:?}"),
         }
@@ -141,7 +138,7 @@ mod tests {
     #[test]
     fn declare_keeps_its_query() {
         let text = "declare C binary no scroll cursor with hold for select 1";
-        let Some(Command::Declare(declare)) = parse(text).unwrap() else {
+        let Command::Declare(declare) = parse(text).unwrap() else {
             panic!()
         };
         assert_eq!(
@@ -153,7 +150,7 @@ mod tests {
             ),
             ("c", true, Some(false), true)
         );
-        assert_eq!(&text[declare.query], "select 1");
+        assert_eq!(&*declare.query.text, "select 1");
     }
 
     #[test]
