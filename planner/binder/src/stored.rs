@@ -4,8 +4,9 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use sqlparser::ast::{self, Ident, ObjectName, Visit, VisitMut, Visitor, VisitorMut};
+use sqlparser::ast::{self, ObjectName, Visit, VisitMut, Visitor, VisitorMut};
 
+use crate::parse::marker::{Marker, quoted_ident};
 use crate::bind::{Binder, OverRelation, Purpose, written};
 use crate::bound::visit::{for_each_input, for_each_own_expr};
 use crate::bound::{Expr, ExprKind, Rel};
@@ -187,7 +188,9 @@ impl<F: FnMut(Named, &mut ObjectName)> VisitorMut for EachName<F> {
         match expr {
             ast::Expr::Cast { data_type, .. } => self.ty(data_type),
             ast::Expr::TypedString(string) => self.ty(&mut string.data_type),
-            ast::Expr::Function(function) => (self.0)(Named::Function, &mut function.name),
+            ast::Expr::Function(function) if Marker::of_name(&function.name).is_none() => {
+                (self.0)(Named::Function, &mut function.name);
+            }
             _ => {}
         }
         ControlFlow::Continue(())
@@ -293,7 +296,7 @@ pub fn rename_column(text: &str, old: &str, new: &str) -> SqlResult<String> {
             if let Some(ident) = ident
                 && crate::parse::fold(ident) == self.0
             {
-                *ident = Ident::with_quote('"', self.1);
+                *ident = quoted_ident(self.1);
             }
             ControlFlow::Continue(())
         }
@@ -312,7 +315,7 @@ pub fn rename_schema(text: &str, old: &str, new: &str) -> SqlResult<String> {
         if let Some(ast::ObjectNamePart::Identifier(ident)) = part
             && crate::parse::fold(ident) == old
         {
-            *ident = Ident::with_quote('"', new);
+            *ident = quoted_ident(new);
         }
     };
     struct Relations<F>(F);
@@ -364,7 +367,7 @@ pub fn rename_type(text: &str, old: (&str, &str), new: &str) -> SqlResult<Option
             _ => false,
         };
         if let Some(last) = name.0.last_mut().filter(|_| is_it) {
-            *last = ast::ObjectNamePart::Identifier(Ident::with_quote('"', new));
+            *last = ast::ObjectNamePart::Identifier(quoted_ident(new));
             is_found = true;
         }
     });

@@ -2,8 +2,8 @@
 //!
 //! Wraps [`PostgreSqlDialect`], claims its identity, and takes over the start of expressions: literals and plain names
 //! without speculation (sqlparser tries a type name first for each of them), prefix operators with PostgreSQL's
-//! precedence, and the forms that sqlparser's tree has no node for. Those become calls of functions whose names users
-//! cannot write (see [`super::forms`]).
+//! precedence, and the forms that sqlparser's tree has no node for. Those become markers (see
+//! [`crate::marker`]).
 
 use std::any::TypeId;
 use std::cell::Cell;
@@ -18,6 +18,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token};
 
 use super::{forms, infix, special};
+use crate::marker::Marker;
 use crate::types::keywords;
 
 /// Precedence of unary minus: above COLLATE, below subscripts.
@@ -112,7 +113,7 @@ impl Dialect for CambiumDialect {
     }
 
     fn is_identifier_generating_function_name(&self, ident: &Ident, _name_parts: &[ObjectNamePart]) -> bool {
-        matches!(ident.value.as_str(), forms::SUBSCRIPT | forms::CONFLICT | forms::WHERE)
+        matches!(Marker::of(ident), Some(Marker::Subscript | Marker::Conflict | Marker::Where))
     }
 
     fn supports_factorial_operator(&self) -> bool {
@@ -331,7 +332,7 @@ fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
             let name = name.to_owned();
             parser.advance_token();
             let operand = parser.parse_subexpr(OTHER_OPERATOR)?;
-            Ok(Some(forms::call(&format!("prefix {name}"), span, vec![operand])))
+            Ok(Some(Marker::Prefix(name).call(span, vec![operand])))
         }
     }
 }

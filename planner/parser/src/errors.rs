@@ -49,7 +49,7 @@ pub(crate) fn unread_at(text: &str, at: Location) -> SqlError {
         return SqlError::unsupported(what);
     }
     let byte = byte_of(text, at);
-    let rest = byte.and_then(|byte| lexer::read(&text[byte..]).0.into_iter().next());
+    let rest = byte.and_then(|byte| lexer::read(&text[byte..], lexer::Origin::Stored).0.into_iter().next());
     match (byte, rest) {
         (Some(byte), Some(lexeme)) => {
             let position = text[..byte + lexeme.start].chars().count() as u32 + 1;

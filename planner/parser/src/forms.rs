@@ -1,87 +1,37 @@
-//! Forms: what PostgreSQL writes and sqlparser's tree has no node for, as calls of functions no user can name.
-//!
-//! | written | tree |
-//! |---|---|
-//! | `@- 5`, `\|/ x` (prefix operators) | `prefix @-(5)` |
-//! | `a BETWEEN SYMMETRIC b AND c` | `between symmetric(a, b, c)`, `not between symmetric` |
-//! | `a <-> ANY (b)` | `any <->(a, b)`, `all <->(a, b)` |
-//! | `a LIKE ANY (b)`, `NOT ILIKE ALL` … | `any ~~(a, b)` with the operator behind the keyword |
-//! | `SET doc['a'] = …`, `INSERT INTO t (a[1])` | name part `subscript('a')`, slices `subscript(slice(l, u))` |
-//! | `ON CONFLICT (a, lower(b)) WHERE c` | constraint name `conflict(a, lower(b)).where(c)` |
-//! | `FOR NO KEY UPDATE OF a, b` | `FOR UPDATE OF` name `no key update.a.b` |
-//! | `ROWS FROM (f(), g())` | table function `rows from(f(), g())` |
-//! | `OVER (w EXCLUDE TIES)` | window name `exclude ties w` |
-//! | `f(VARIADIC a)` | argument `variadic(a)` |
-//! | `(row).*` | field `star` of the row |
-//! | `USING (a) AS j` | a last name `as.j` in the list |
-//! | `INSERT DEFAULT VALUES`, `INSERT (a) OVERRIDING USER VALUE` of MERGE | `VALUES (default values)`, `(overriding user, a)` |
-//! | `WITH RECURSIVE t AS (…) SEARCH …`, `CYCLE …` | a WITH item `search depth`, `cycle` behind `t` |
-//! | `SUBSTRING(a SIMILAR b ESCAPE c)` | the call `substring(a, b, c)` |
-//!
-//! Every such name starts with U+0001 (see [`super::lexer::internal_name`]).
+//! Small facts about the forms of expressions and names: calls, ONLY, the names of operators.
 
 use sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectName,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
     ObjectNamePart,
 };
 use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::{Span, Token};
 
 use super::lexer::internal_name;
+use crate::marker::Marker;
 
 pub(super) type Parse<T> = Result<T, ParserError>;
 
-/// Name of the subscript part of an assignment's target.
-pub const SUBSCRIPT: &str = "\u{1}subscript";
-/// Name of a slice inside [`SUBSCRIPT`].
-pub(crate) const SLICE: &str = "\u{1}slice";
-/// Stands for an absent slice bound.
-pub const ABSENT: &str = "\u{1}absent";
-/// Name of an ON CONFLICT target list.
-pub const CONFLICT: &str = "\u{1}conflict";
-/// Name of an ON CONFLICT index predicate.
-pub const WHERE: &str = "\u{1}where";
-/// Name of ROWS FROM.
-pub const ROWS_FROM: &str = "\u{1}rows from";
-/// Stands for the star in `(row).*`.
-pub const STAR: &str = "\u{1}star";
-/// First part of the alias of a USING list.
-pub const USING_ALIAS: &str = "\u{1}as";
-/// The one value of a MERGE's `INSERT DEFAULT VALUES`.
-pub const DEFAULT_VALUES: &str = "\u{1}default values";
-/// First column of a MERGE's `INSERT OVERRIDING SYSTEM VALUE`.
-pub const OVERRIDING_SYSTEM: &str = "\u{1}overriding system";
-/// First column of a MERGE's `INSERT OVERRIDING USER VALUE`.
-pub const OVERRIDING_USER: &str = "\u{1}overriding user";
-/// First part of the name of a table that is read or changed without its descendants.
-pub const ONLY: &str = "\u{1}only";
 /// What the new name of a function begins with that is to be commented on.
 pub const COMMENT: &str = "\u{1}comment ";
-/// Name of the WITH item that stands for SEARCH DEPTH FIRST of the one before it.
-pub const SEARCH_DEPTH: &str = "\u{1}search depth";
-/// As [`SEARCH_DEPTH`], BREADTH FIRST.
-pub const SEARCH_BREADTH: &str = "\u{1}search breadth";
-/// Name of the WITH item that stands for CYCLE of the one before it.
-pub const CYCLE: &str = "\u{1}cycle";
-/// Alias of a function with a column definition list and no alias.
-pub const NO_ALIAS: &str = "\u{1}no alias";
 
 /// Whether a table's name says ONLY, and the name itself.
 pub fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
     match name.0.split_first() {
-        Some((ObjectNamePart::Identifier(first), rest)) if first.value == ONLY => (true, rest),
+        Some((ObjectNamePart::Identifier(first), rest)) if Marker::Only.is(first) => (true, rest),
         _ => (false, &name.0),
     }
 }
 
 /// A call of an internal function.
 pub(crate) fn call(name: &str, span: Span, args: Vec<Expr>) -> Expr {
-    call_of(name, span, args)
+    call_of(internal_name(name, span), args)
 }
 
-pub(super) fn call_of(name: &str, span: Span, args: Vec<Expr>) -> Expr {
+/// A plain call.
+pub(crate) fn call_of(name: Ident, args: Vec<Expr>) -> Expr {
     Expr::Function(Function {
-        name: ObjectName::from(vec![internal_name(name, span)]),
+        name: ObjectName::from(vec![name]),
         uses_odbc_syntax: false,
         parameters: FunctionArguments::None,
         args: FunctionArguments::List(FunctionArgumentList {

@@ -5,7 +5,8 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Span, Token};
 
-use super::forms::{Parse, call, operator_name};
+use super::forms::{Parse, operator_name};
+use crate::marker::Marker;
 
 /// Operators that sqlparser reads differently or not at all.
 pub(crate) fn infix(parser: &mut Parser<'_>, left: &Expr, precedence: u8) -> Parse<Option<Expr>> {
@@ -95,8 +96,8 @@ fn quantifier(token: &Token) -> Option<bool> {
 fn quantified(parser: &mut Parser<'_>, left: &Expr, operator: &str, all: bool, span: Span) -> Parse<Expr> {
     parser.expect_token(&Token::LParen)?;
     let right = parenthesized(parser)?;
-    let word = if all { "all" } else { "any" };
-    Ok(call(&format!("{word} {operator}"), span, vec![left.clone(), right]))
+    let marker = Marker::Quantified { operator: operator.to_owned(), is_all: all };
+    Ok(marker.call(span, vec![left.clone(), right]))
 }
 
 /// A query or an expression and the closing parenthesis.
@@ -138,12 +139,8 @@ fn between(parser: &mut Parser<'_>, left: &Expr, negated: bool, words: usize) ->
             high: Box::new(high),
         }));
     }
-    let name = if negated {
-        "not between symmetric"
-    } else {
-        "between symmetric"
-    };
-    Ok(Some(call(name, span, vec![left.clone(), low, high])))
+    let marker = Marker::BetweenSymmetric { is_negated: negated };
+    Ok(Some(marker.call(span, vec![left.clone(), low, high])))
 }
 
 fn like_quantified(parser: &mut Parser<'_>, left: &Expr, negated: bool, words: usize) -> Parse<Option<Expr>> {

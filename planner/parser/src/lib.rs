@@ -9,7 +9,7 @@
 //! What passes that check and cannot be parsed here is valid SQL that Cambium lacks, and raises 0A000 (`errors`).
 //!
 //! sqlparser reads queries, DML, expressions and type names. `dialect` and `rewrite` take over where it reads PostgreSQL's SQL
-//! differently or not at all.
+//! differently or not at all. What its tree has no node for becomes a [`marker`].
 //!
 //! Limits: nesting is bounded by [`DEPTH_MAX`] and by the stack the parser may grow to, beyond is 54001. A literal may be
 //! as long as the text.
@@ -30,6 +30,7 @@ pub mod identity;
 mod infix;
 pub mod lexer;
 pub mod like;
+pub mod marker;
 mod merge;
 mod names;
 mod rewrite;
@@ -64,7 +65,7 @@ pub const DEPTH_MAX: usize = 3000;
 /// # Errors
 /// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it; then as [`parse()`].
 pub fn parse_input(sql: &str) -> SqlResult<Vec<Parsed>> {
-    let (lexemes, malformed) = lexer::read(sql);
+    let (lexemes, malformed) = lexer::read(sql, lexer::Origin::Client);
     syntax::check(sql, &lexemes, malformed)?;
     statements_of(sql, &lexemes)
 }
@@ -108,7 +109,7 @@ pub fn parse_with_parameters(sql: &str, literals: &[(usize, usize)]) -> SqlResul
     let no_literal = || crate::SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at a literal");
     let mut tokens: Vec<TokenWithSpan> = Vec::new();
     let mut literals = literals.iter().enumerate().peekable();
-    let lexemes: Vec<_> = lexer::tokenize(sql)?;
+    let lexemes = lexer::tokenize_input(sql)?;
     let Some(first) = lexemes.first() else {
         return Err(no_literal());
     };
@@ -168,7 +169,7 @@ pub fn qualifies(text: &str, word: &str) -> SqlResult<bool> {
 
 /// The parts of a text that is a dotted name and nothing else, folded and without quotes.
 pub fn dotted_name(text: &str) -> Option<Vec<String>> {
-    let lexemes = lexer::tokenize(text).ok()?;
+    let lexemes = lexer::tokenize_input(text).ok()?;
     let parts = lexemes.split(|lexeme| lexeme.token.token == Token::Period);
     let name = |part: &[lexer::Lexeme]| match (part.len(), &part.first()?.token.token) {
         (1, Token::Word(word)) => Some(word.value.clone()),

@@ -1,18 +1,15 @@
-//! MERGE: the forms of its INSERT that sqlparser does not read, and PostgreSQL's grammar where sqlparser reads more.
+//! MERGE: the forms of its INSERT that sqlparser does not read.
 //!
 //! ```text
-//!   THEN INSERT (a) OVERRIDING USER VALUE VALUES (1)   ─►  THEN INSERT (overriding user, a) VALUES (1)
-//!   THEN INSERT DEFAULT VALUES                         ─►  THEN INSERT VALUES (default values)
+//!   THEN INSERT (a) OVERRIDING USER VALUE VALUES (1)   ─►  THEN INSERT (OverridingUser, a) VALUES (1)
+//!   THEN INSERT DEFAULT VALUES                         ─►  THEN INSERT VALUES (DefaultValues)
 //! ```
-//! What sqlparser takes and PostgreSQL does not (BY SOURCE, RETURNING, `UPDATE SET *`, an UPDATE's WHERE) is refused at the
-//! token PostgreSQL names.
 
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use super::forms;
+use crate::marker::Marker;
 use super::lexer::is_keyword;
-use super::rewrite::internal_token;
 
 /// Rewrites the MERGE in one statement's tokens, if there is one.
 ///
@@ -170,7 +167,7 @@ impl Reader<'_> {
             self.at += 1;
             self.expect(Keyword::VALUES)?;
             self.push(Token::LParen, span);
-            self.out.push(internal_token(forms::DEFAULT_VALUES, span));
+            self.out.push(Marker::DefaultValues.token(span));
             self.push(Token::RParen, span);
             return Ok(());
         }
@@ -193,9 +190,9 @@ impl Reader<'_> {
     fn overriding(&mut self, list: usize, has_columns: bool) -> Result<(), Location> {
         let span = self.span();
         self.at += 1;
-        let name = match (self.is(0, Keyword::SYSTEM), self.is(0, Keyword::USER)) {
-            (true, _) => forms::OVERRIDING_SYSTEM,
-            (_, true) => forms::OVERRIDING_USER,
+        let marker = match (self.is(0, Keyword::SYSTEM), self.is(0, Keyword::USER)) {
+            (true, _) => Marker::OverridingSystem,
+            (_, true) => Marker::OverridingUser,
             _ => return self.unexpected(),
         };
         self.at += 1;
@@ -203,7 +200,7 @@ impl Reader<'_> {
             return self.unexpected();
         }
         self.at += 1;
-        let mark = internal_token(name, span);
+        let mark = marker.token(span);
         let token = |token| TokenWithSpan { token, span };
         if has_columns {
             self.out.splice(list + 1..list + 1, [mark, token(Token::Comma)]);

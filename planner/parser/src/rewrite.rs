@@ -1,10 +1,10 @@
-//! Rewrite: moves clauses that sqlparser's tree has no place for to places it has (see [`super::forms`]).
+//! Rewrite: moves clauses that sqlparser's tree has no place for to places it has (see [`crate::marker`]).
 
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
 use super::balance::{GROUP_OPERANDS, balance};
-use super::forms;
+use crate::marker::{Exclusion, LockStrength, Marker};
 use super::lexer::is_keyword;
 
 /// Rewrites one statement's tokens.
@@ -153,13 +153,13 @@ impl Rewriter<'_> {
             Keyword::TABLE if self.is_table_command() => self.table_command(),
             Keyword::ROWS if self.is(1, Keyword::FROM) && self.token(2) == &Token::LParen => {
                 let span = self.span(0);
-                self.out.push(internal_token(forms::ROWS_FROM, span));
+                self.out.push(Marker::RowsFrom.token(span));
                 self.at += 2;
             }
             Keyword::AS if self.is_definition_list() => {
                 let span = self.span(0);
                 self.copy();
-                self.out.push(internal_token(forms::NO_ALIAS, span));
+                self.out.push(Marker::NoAlias.token(span));
             }
             Keyword::EXCLUDE if !self.opened.is_empty() => self.exclude(),
             _ if self.is_normal_form(&word.value) => {
@@ -194,7 +194,7 @@ impl Rewriter<'_> {
             return;
         }
         let span = self.span(0);
-        self.out.push(internal_token(forms::ONLY, span));
+        self.out.push(Marker::Only.token(span));
         self.push(Token::Period, span);
         self.at += 1;
         if in_parentheses {
@@ -272,7 +272,7 @@ impl Rewriter<'_> {
         }
         let span = self.span(1);
         self.copy();
-        self.out.push(internal_token(forms::STAR, span));
+        self.out.push(Marker::Star.token(span));
         self.at += 1;
         true
     }
@@ -298,7 +298,7 @@ impl Rewriter<'_> {
         }
         let span = self.span(2);
         self.push(Token::Comma, span);
-        self.out.push(internal_token(forms::USING_ALIAS, span));
+        self.out.push(Marker::UsingAlias.token(span));
         self.push(Token::Period, span);
         self.out.push(self.input[self.at + 2].clone());
         self.copy();
@@ -392,20 +392,20 @@ impl Rewriter<'_> {
             end += 1;
         }
         self.push(Token::Period, span);
-        self.out.push(internal_token(forms::SUBSCRIPT, span));
+        self.out.push(Marker::Subscript.token(span));
         self.push(Token::LParen, span);
         let inner = self.at + 1..end;
         match colon {
             None => self.out.extend_from_slice(&self.input[inner]),
             Some(colon) => {
-                self.out.push(internal_token(forms::SLICE, span));
+                self.out.push(Marker::Slice.token(span));
                 self.push(Token::LParen, span);
                 for (i, range) in [self.at + 1..colon, colon + 1..end].into_iter().enumerate() {
                     if i == 1 {
                         self.push(Token::Comma, span);
                     }
                     if range.is_empty() {
-                        self.out.push(internal_token(forms::ABSENT, span));
+                        self.out.push(Marker::Absent.token(span));
                     } else {
                         self.out.extend_from_slice(&self.input[range]);
                     }
@@ -455,13 +455,13 @@ impl Rewriter<'_> {
     fn lock_clause(&mut self) -> bool {
         let (strength, base, words) =
             if self.is(1, Keyword::NO) && self.is(2, Keyword::KEY) && self.is(3, Keyword::UPDATE) {
-                ("\u{1}no key update", Keyword::UPDATE, 4)
+                (LockStrength::NoKeyUpdate, Keyword::UPDATE, 4)
             } else if self.is(1, Keyword::KEY) && self.is(2, Keyword::SHARE) {
-                ("\u{1}key share", Keyword::SHARE, 3)
+                (LockStrength::KeyShare, Keyword::SHARE, 3)
             } else if self.is(1, Keyword::UPDATE) {
-                ("\u{1}update", Keyword::UPDATE, 2)
+                (LockStrength::Update, Keyword::UPDATE, 2)
             } else if self.is(1, Keyword::SHARE) {
-                ("\u{1}share", Keyword::SHARE, 2)
+                (LockStrength::Share, Keyword::SHARE, 2)
             } else {
                 return false;
             };
@@ -471,7 +471,13 @@ impl Rewriter<'_> {
         self.push(word(if base == Keyword::UPDATE { "UPDATE" } else { "SHARE" }), span);
         self.at += words - 1;
         self.push(word("OF"), span);
-        self.out.push(internal_token(strength, span));
+        // A stored query has its strength already.
+        let is_marked = matches!(self.token(1), Token::Word(word) if Marker::of(&word.to_ident(span)).is_some());
+        if self.is(0, Keyword::OF) && is_marked {
+            self.at += 1;
+            return true;
+        }
+        self.out.push(Marker::Lock(strength).token(span));
         if self.is(0, Keyword::OF) {
             self.at += 1;
             while matches!(self.token(0), Token::Word(_)) {
@@ -495,7 +501,7 @@ impl Rewriter<'_> {
         self.copy();
         self.push(Token::make_keyword("ON"), span);
         self.push(Token::make_keyword("CONSTRAINT"), span);
-        self.out.push(internal_token(forms::CONFLICT, span));
+        self.out.push(Marker::Conflict.token(span));
         let mut depth = 0usize;
         while self.at < self.input.len() {
             match self.token(0) {
@@ -514,7 +520,7 @@ impl Rewriter<'_> {
         let span = self.span(0);
         self.at += 1;
         self.push(Token::Period, span);
-        self.out.push(internal_token(forms::WHERE, span));
+        self.out.push(Marker::Where.token(span));
         self.push(Token::LParen, span);
         while self.at < self.input.len() && !self.is(0, Keyword::DO) {
             self.copy();
@@ -578,14 +584,14 @@ impl Rewriter<'_> {
 
     /// `EXCLUDE …` of a window frame moves into the window's name.
     fn exclude(&mut self) {
-        let (name, words) = if self.is(1, Keyword::CURRENT) && self.is(2, Keyword::ROW) {
-            ("current row", 3)
+        let (rows, words) = if self.is(1, Keyword::CURRENT) && self.is(2, Keyword::ROW) {
+            (Exclusion::CurrentRow, 3)
         } else if self.is(1, Keyword::GROUP) {
-            ("group", 2)
+            (Exclusion::Group, 2)
         } else if self.is(1, Keyword::TIES) {
-            ("ties", 2)
+            (Exclusion::Ties, 2)
         } else if self.is(1, Keyword::NO) && matches!(self.token(2), Token::Word(word) if word.value == "others") {
-            ("no others", 3)
+            (Exclusion::NoOthers, 3)
         } else {
             return self.copy();
         };
@@ -606,11 +612,9 @@ impl Rewriter<'_> {
             }
             _ => None,
         };
-        let token = internal_token(
-            &format!("\u{1}exclude {name}\u{1}{}", base.as_deref().unwrap_or_default()),
-            span,
-        );
-        if base.is_some() {
+        let has_base = base.is_some();
+        let token = Marker::Exclude { rows, base }.token(span);
+        if has_base {
             self.out[open + 1] = token;
         } else {
             self.out.insert(open + 1, token);

@@ -8,7 +8,8 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Span, Token};
 
-use super::forms::{Parse, call, call_of};
+use super::forms::{Parse, call_of};
+use crate::marker::Marker;
 
 /// Words with a grammar of their own at the start of an expression, which sqlparser reads well.
 pub(crate) fn starts_special_form(keyword: Keyword) -> bool {
@@ -49,9 +50,9 @@ pub(crate) fn word_prefix(parser: &mut Parser<'_>, keyword: Keyword) -> Parse<Op
         Keyword::VARIADIC => {
             parser.advance_token();
             let array = parser.parse_expr()?;
-            Ok(Some(call("variadic", span, vec![array])))
+            Ok(Some(Marker::Variadic.call(span, vec![array])))
         }
-        Keyword::SUBSTRING if parser.peek_nth_token_ref(1).token == Token::LParen => substring(parser, span).map(Some),
+        Keyword::SUBSTRING if parser.peek_nth_token_ref(1).token == Token::LParen => substring(parser).map(Some),
         Keyword::TRIM if parser.peek_nth_token_ref(1).token == Token::LParen => trim(parser, span).map(Some),
         Keyword::DEFAULT => {
             parser.advance_token();
@@ -203,15 +204,11 @@ fn trim(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
         }
     }
     parser.expect_token(&Token::RParen)?;
-    let Expr::Function(mut function) = call_of(name, span, args) else {
-        return parser.expected("a call", parser.peek_token());
-    };
-    function.name = ObjectName::from(vec![Ident::with_span(span, name)]);
-    Ok(Expr::Function(function))
+    Ok(call_of(Ident::with_span(span, name), args))
 }
 
 /// `SUBSTRING(…)` in its three grammars.
-fn substring(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
+fn substring(parser: &mut Parser<'_>) -> Parse<Expr> {
     let name = parser.parse_identifier()?;
     // The grammar of a plain call covers everything with commas, and no arguments at all.
     let call = parser.maybe_parse(|parser| parser.parse_function(ObjectName::from(vec![name.clone()])))?;
@@ -225,11 +222,7 @@ fn substring(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
         parser.expect_keyword(Keyword::ESCAPE)?;
         let escape = parser.parse_expr()?;
         parser.expect_token(&Token::RParen)?;
-        let Expr::Function(mut function) = call_of("substring", span, vec![whole, pattern, escape]) else {
-            return parser.expected("a call", parser.peek_token());
-        };
-        function.name = ObjectName::from(vec![name]);
-        return Ok(Expr::Function(function));
+        return Ok(call_of(name, vec![whole, pattern, escape]));
     }
     let mut from = None;
     let mut count = None;
@@ -365,8 +358,6 @@ pub(crate) fn call_or_typed_string(parser: &mut Parser<'_>, name: ObjectName) ->
         )
     });
     if modified {
-        let back = parser.get_current_index();
-        let _ = back;
         let typed = parser.maybe_parse(|parser| {
             parser.prev_token();
             let data_type = parser.parse_data_type()?;

@@ -1,16 +1,15 @@
 //! SEARCH and CYCLE of recursive WITH items, which sqlparser's tree has no place for, become items behind theirs:
 //!
 //! ```text
-//!   t AS (…) SEARCH DEPTH FIRST BY a, b SET o          ─►  t AS (…), "search depth" (a, b, o) AS (SELECT 1)
-//!   t AS (…) CYCLE a SET c TO 'y' DEFAULT 'n' USING p  ─►  t AS (…), cycle (a, c, p) AS (SELECT 'y', 'n')
+//!   t AS (…) SEARCH DEPTH FIRST BY a, b SET o          ─►  t AS (…), SearchDepth (a, b, o) AS (SELECT 1)
+//!   t AS (…) CYCLE a SET c TO 'y' DEFAULT 'n' USING p  ─►  t AS (…), Cycle (a, c, p) AS (SELECT 'y', 'n')
 //! ```
 
 use std::ops::Range;
 
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
-use super::forms;
-use super::rewrite::internal_token;
+use crate::marker::Marker;
 
 /// Rewrites the clauses in one statement's tokens.
 pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
@@ -59,16 +58,16 @@ impl Writer<'_> {
     }
 
     fn search(&mut self, at: usize) -> Option<usize> {
-        let name = match (self.is(at + 1, "depth"), self.is(at + 1, "breadth")) {
-            (true, _) => forms::SEARCH_DEPTH,
-            (_, true) => forms::SEARCH_BREADTH,
+        let marker = match (self.is(at + 1, "depth"), self.is(at + 1, "breadth")) {
+            (true, _) => Marker::SearchDepth,
+            (_, true) => Marker::SearchBreadth,
             _ => return None,
         };
         if !self.is(at, "search") || !self.is(at + 2, "first") || !self.is(at + 3, "by") {
             return None;
         }
         let set = self.columns(at + 4)?;
-        self.item(name, at, &[at + 4..set, set + 1..set + 2], &[]);
+        self.item(marker, at, &[at + 4..set, set + 1..set + 2], &[]);
         Some(set + 2)
     }
 
@@ -88,7 +87,7 @@ impl Writer<'_> {
         if !self.is(using, "using") {
             return None;
         }
-        self.item(forms::CYCLE, at, &[at + 1..set, mark, using + 1..using + 2], &values);
+        self.item(Marker::Cycle, at, &[at + 1..set, mark, using + 1..using + 2], &values);
         Some(using + 2)
     }
 
@@ -103,11 +102,11 @@ impl Writer<'_> {
     }
 
     /// `, name (columns) AS (SELECT values)`
-    fn item(&mut self, name: &str, at: usize, columns: &[Range<usize>], values: &[Range<usize>]) {
+    fn item(&mut self, marker: Marker, at: usize, columns: &[Range<usize>], values: &[Range<usize>]) {
         let span = self.input[at].span;
         let word = Token::make_keyword;
         self.push(span, [Token::Comma]);
-        self.out.push(internal_token(name, span));
+        self.out.push(marker.token(span));
         self.list(Token::LParen, columns, span);
         self.push(span, [Token::RParen, word("AS"), Token::LParen]);
         match values {

@@ -24,6 +24,7 @@ use crate::catalog::{Catalog, Relation};
 use crate::eval::SessionView;
 use crate::functions;
 use crate::parse::forms;
+use crate::parse::marker::Marker;
 use planner_binder::deparse::bound::Deparser;
 use planner_binder::deparse::names::Names;
 
@@ -200,10 +201,10 @@ impl Printer<'_> {
             .iter()
             .map(|column| quote_ident(&column.name.value))
             .collect();
-        let order = match (cte.alias.name.value.as_str(), names.as_slice()) {
-            (forms::SEARCH_DEPTH, _) => "DEPTH",
-            (forms::SEARCH_BREADTH, _) => "BREADTH",
-            (forms::CYCLE, [by @ .., mark, path]) => {
+        let order = match (Marker::of(&cte.alias.name), names.as_slice()) {
+            (Some(Marker::SearchDepth), _) => "DEPTH",
+            (Some(Marker::SearchBreadth), _) => "BREADTH",
+            (Some(Marker::Cycle), [by @ .., mark, path]) => {
                 let _ = write!(self.out, " CYCLE {} SET {mark}", by.join(", "));
                 if let sql::SetExpr::Select(select) = &*cte.query.body
                     && let [found, other] = select.projection.as_slice()

@@ -69,6 +69,18 @@ impl Type {
     pub const fn with_modifier(oid: u32, modifier: i32) -> Self {
         Self { oid, modifier }
     }
+
+    /// The type of an array that a call passes with the keyword VARIADIC. A function of VARIADIC "any" could not otherwise tell
+    /// a list of arguments from one argument that is an array.
+    pub const fn variadic_list(oid: u32) -> Self {
+        // No modifier of a column is below -1.
+        Self { oid, modifier: -2 }
+    }
+
+    /// Whether it is a [`Self::variadic_list`].
+    pub fn is_variadic_list(self) -> bool {
+        self == Self::variadic_list(self.oid)
+    }
 }
 
 macro_rules! types {

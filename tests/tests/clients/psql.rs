@@ -28,6 +28,17 @@ fn syntax_errors_are_those_of_postgresql() -> Result<()> {
     compare(None, "errors")
 }
 
+/// The library has the grammar of a later version, and reports no SQLSTATE.
+#[test]
+fn grammar_rules_and_keywords_are_those_of_postgresql_15() -> Result<()> {
+    compare(None, "grammar")
+}
+
+#[test]
+fn names_that_read_like_markers_are_ordinary_names() -> Result<()> {
+    compare(None, "names")
+}
+
 /// The examples of its manual, and others like them.
 #[test]
 fn functions_answer_as_those_of_postgresql() -> Result<()> {

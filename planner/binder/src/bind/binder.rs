@@ -1,6 +1,7 @@
 //! Binder: what one statement's binding shares: catalog, session, parameters, column ids, the stack of scopes.
 
 use std::collections::HashMap;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use crate::bound::{ColumnId, CteId, OutputColumn};
@@ -29,6 +30,8 @@ pub struct Binder<'a> {
     parameters: Vec<Option<Type>>,
     /// Facts about every column id given out.
     columns: Vec<ColumnFacts>,
+    /// Columns that only say whether an outer join found a row.
+    pub(super) presence_columns: HashSet<ColumnId>,
     next_cte: u32,
     /// Query levels from the outermost to the innermost.
     pub(super) scopes: Vec<Scope>,
@@ -80,6 +83,7 @@ impl<'a> Binder<'a> {
             source: Source::default(),
             parameters: hints.collect(),
             columns: Vec::new(),
+            presence_columns: HashSet::new(),
             next_cte: 0,
             scopes: Vec::new(),
             ctes: Vec::new(),

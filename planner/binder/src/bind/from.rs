@@ -10,6 +10,7 @@ use crate::bound::{ExprKind, FunctionCall, Members, OutputColumn, Rel, Scan, vis
 use crate::catalog::{Relation, RelationKind, acl};
 use crate::functions::FunctionKind;
 use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -179,11 +180,7 @@ impl Binder<'_> {
 
     /// The calls of a table function: several for ROWS FROM.
     fn table_calls(&self, name: &sql::ObjectName, args: &[FunctionArg]) -> SqlResult<Vec<sql::Function>> {
-        if name.0.len() == 1
-            && name.0[0]
-                .as_ident()
-                .is_some_and(|ident| ident.value == forms::ROWS_FROM)
-        {
+        if Marker::of_name(name) == Some(Marker::RowsFrom) {
             let mut calls = Vec::new();
             for arg in args {
                 match arg {
@@ -486,7 +483,7 @@ impl Binder<'_> {
         alias: Option<&sql::TableAlias>,
         with_ordinality: bool,
     ) -> SqlResult<Source> {
-        let unnamed = alias.is_some_and(|alias| alias.name.value == forms::NO_ALIAS);
+        let unnamed = alias.is_some_and(|alias| Marker::NoAlias.is(&alias.name));
         let alias_name = alias.filter(|_| !unnamed).map(|alias| alias.name.value.as_str());
         let definitions: Vec<&sql::TableAliasColumnDef> = alias
             .map(|alias| {

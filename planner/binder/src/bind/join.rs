@@ -6,6 +6,7 @@ use sqlparser::ast as sql;
 use sqlparser::ast::{JoinConstraint, JoinOperator};
 use storage::Datum;
 
+use crate::parse::marker::Marker;
 use crate::bound::{Expr, ExprKind, JoinKind, OutputColumn, Rel};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -13,9 +14,6 @@ use super::Binder;
 use super::context::Context;
 use super::from::{Source, duplicate_alias, items_clash};
 use super::scope::{Item, ItemColumn};
-
-/// Name of the column that says whether a row is there, which no user can write.
-pub(super) const PRESENCE: &str = "\u{1}present";
 
 impl Binder<'_> {
     /// A table with the joins that follow it.
@@ -123,7 +121,8 @@ impl Binder<'_> {
         if item.row_key.is_some() || item.presence.is_some() || item.is_join || item.is_scalar_function {
             return;
         }
-        let marker = self.new_column(PRESENCE, Type::BOOL);
+        let marker = self.new_column("present", Type::BOOL);
+        self.presence_columns.insert(marker.id);
         item.presence = Some(marker.id);
         let present = super::coerce::literal(Datum::Bool(true), Type::BOOL);
         if let Some(columns) = projected(&mut source.rel) {
@@ -304,13 +303,13 @@ impl Binder<'_> {
     }
 }
 
-/// The alias of a USING list, which the parser keeps as its last name (see `parse::forms`).
+/// The alias of a USING list, which the parser keeps as its last name (see `parse::marker`).
 fn using_alias(name: &sql::ObjectName) -> Option<&str> {
     match name.0.as_slice() {
         [mark, alias]
             if mark
                 .as_ident()
-                .is_some_and(|ident| ident.value == crate::parse::forms::USING_ALIAS) =>
+                .is_some_and(|ident| Marker::UsingAlias.is(ident)) =>
         {
             alias.as_ident().map(|ident| ident.value.as_str())
         }

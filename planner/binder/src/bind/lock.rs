@@ -2,6 +2,7 @@
 
 use sqlparser::ast as sql;
 
+use crate::parse::marker::{LockStrength, Marker};
 use crate::bound::{ColumnId, Expr, ExprKind, LockWait, OutputColumn, Rel, RowLock, RowLockStrength};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -29,7 +30,7 @@ impl Lock {
     }
 }
 
-/// Reads the locking clauses; the parser keeps strength and names in one name (see `parse::forms`).
+/// Reads the locking clauses; the parser keeps strength and names in one name (see `parse::marker`).
 pub(super) fn read_locks(binder: &Binder<'_>, clauses: &[sql::LockClause]) -> SqlResult<Vec<Lock>> {
     let mut locks = Vec::with_capacity(clauses.len());
     for clause in clauses {
@@ -44,11 +45,11 @@ pub(super) fn read_locks(binder: &Binder<'_>, clauses: &[sql::LockClause]) -> Sq
             .flat_map(|name| &name.0)
             .filter_map(|part| part.as_ident())
         {
-            match ident.value.as_str() {
-                "\u{1}no key update" => strength = RowLockStrength::NoKeyUpdate,
-                "\u{1}key share" => strength = RowLockStrength::KeyShare,
-                "\u{1}update" | "\u{1}share" => {}
-                name => of.push((name.to_owned(), binder.at(ident.span))),
+            match Marker::of(ident) {
+                Some(Marker::Lock(LockStrength::NoKeyUpdate)) => strength = RowLockStrength::NoKeyUpdate,
+                Some(Marker::Lock(LockStrength::KeyShare)) => strength = RowLockStrength::KeyShare,
+                Some(Marker::Lock(LockStrength::Update | LockStrength::Share)) => {}
+                _ => of.push((ident.value.clone(), binder.at(ident.span))),
             }
         }
         let wait = match clause.nonblock {

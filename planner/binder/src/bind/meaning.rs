@@ -18,11 +18,13 @@ use std::sync::Arc;
 
 use sqlparser::ast as sql;
 use sqlparser::ast::{Ident, Spanned, VisitMut, VisitorMut};
+use sqlparser::tokenizer::Span;
 
 use crate::bound::{Expr, ExprKind, Rel};
 use crate::catalog::Relation;
 use crate::deparse::objects::quote_ident;
 use crate::parse::forms;
+use crate::parse::marker::{Marker, quoted_ident};
 use crate::{SqlError, SqlResult, stored};
 
 use super::Binder;
@@ -392,7 +394,7 @@ impl VisitorMut for Writer<'_, '_> {
     fn pre_visit_relation(&mut self, name: &mut sql::ObjectName) -> ControlFlow<()> {
         if let Some((_, schema, relation)) = self.relation(name) {
             let (is_only, _) = forms::only(name);
-            let mark = is_only.then(|| Ident::with_quote('"', forms::ONLY));
+            let mark = is_only.then(|| Marker::Only.ident(Span::empty()));
             let parts = mark.into_iter().chain([written(schema), written(relation)]);
             *name = sql::ObjectName::from(parts.collect::<Vec<Ident>>());
         }
@@ -417,6 +419,6 @@ impl VisitorMut for Writer<'_, '_> {
 pub fn written(name: &str) -> Ident {
     match quote_ident(name) == name {
         true => Ident::new(name),
-        false => Ident::with_quote('"', name),
+        false => quoted_ident(name),
     }
 }

@@ -61,7 +61,6 @@ use expr::expr_column;
 pub use target::column_name;
 
 pub use binder::Binder;
-pub use expr::VARIADIC_MARK;
 pub use meaning::{Renaming, ShownQuery, StoredQuery, written};
 pub(crate) use routine::give;
 pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};

@@ -327,7 +327,7 @@ impl Binder<'_> {
                     if &*candidate.name == column && penalty == 0 {
                         return Closest::Hidden(alias.clone());
                     }
-                    if penalty > best || candidate.name.starts_with('\u{1}') {
+                    if penalty > best {
                         continue;
                     }
                     let edits = distance(&candidate.name, column);

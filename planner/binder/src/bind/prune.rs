@@ -2,14 +2,14 @@
 
 use std::collections::HashSet;
 
-use super::join::PRESENCE;
 use crate::bound::{ColumnId, Expr, ExprKind, Modify, ModifyKind, OutputColumn, Query, Rel, SubqueryKind, visit};
 
-/// Removes unused columns, row keys and table oids from every scan of a query.
-pub(super) fn prune(query: &mut Query) {
+/// Removes unused columns, row keys and table oids from every scan of a query, and the unused among the
+/// `presence` columns of outer joins from its projections.
+pub(super) fn prune(query: &mut Query, presence: &HashSet<ColumnId>) {
     let mut used: HashSet<ColumnId> = query.columns.iter().map(|column| column.id).collect();
     collect(&query.rel, &mut used);
-    remove(&mut query.rel, &used);
+    remove(&mut query.rel, &used, presence);
 }
 
 fn collect_expr(expr: &Expr, used: &mut HashSet<ColumnId>) {
@@ -67,7 +67,7 @@ fn collect_modify(modify: &Modify, used: &mut HashSet<ColumnId>) {
     used.extend(modify.source_oid);
 }
 
-fn remove(rel: &mut Rel, used: &HashSet<ColumnId>) {
+fn remove(rel: &mut Rel, used: &HashSet<ColumnId>, presence: &HashSet<ColumnId>) {
     match rel {
         Rel::Scan(scan) | Rel::SystemScan(scan) => {
             scan.columns.retain(|(column, _)| used.contains(&column.id));
@@ -76,13 +76,13 @@ fn remove(rel: &mut Rel, used: &HashSet<ColumnId>) {
         }
         Rel::Project { input, columns } => {
             let count = columns.len();
-            columns.retain(|(column, _)| column.name != PRESENCE || used.contains(&column.id));
+            columns.retain(|(column, _)| !presence.contains(&column.id) || used.contains(&column.id));
             let passes =
                 |(column, value): &(OutputColumn, Expr)| matches!(value.kind, ExprKind::Column(id) if id == column.id);
             if columns.len() < count && columns.iter().all(passes) {
                 let inner = std::mem::replace(&mut **input, Rel::OneRow);
                 *rel = inner;
-                return remove(rel, used);
+                return remove(rel, used, presence);
             }
         }
         Rel::Modify(modify) => {
@@ -96,13 +96,13 @@ fn remove(rel: &mut Rel, used: &HashSet<ColumnId>) {
         }
         _ => {}
     }
-    visit::for_each_own_expr_mut(rel, &mut |expr| remove_in_expr(expr, used));
-    visit::for_each_input_mut(rel, &mut |input| remove(input, used));
+    visit::for_each_own_expr_mut(rel, &mut |expr| remove_in_expr(expr, used, presence));
+    visit::for_each_input_mut(rel, &mut |input| remove(input, used, presence));
 }
 
-fn remove_in_expr(expr: &mut Expr, used: &HashSet<ColumnId>) {
+fn remove_in_expr(expr: &mut Expr, used: &HashSet<ColumnId>, presence: &HashSet<ColumnId>) {
     if let ExprKind::Subquery(subquery) = &mut expr.kind {
-        remove(&mut subquery.rel, used);
+        remove(&mut subquery.rel, used, presence);
     }
-    visit::for_each_child_mut(expr, &mut |child| remove_in_expr(child, used));
+    visit::for_each_child_mut(expr, &mut |child| remove_in_expr(child, used, presence));
 }

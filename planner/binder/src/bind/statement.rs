@@ -122,7 +122,7 @@ impl Binder<'_> {
 
     fn done(&mut self, query: &mut Query, kind: StatementKind) -> SqlResult<BoundStatement> {
         self.check_needs()?;
-        prune(query);
+        prune(query, &self.presence_columns);
         let origins = query
             .columns
             .iter()

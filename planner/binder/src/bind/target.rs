@@ -3,7 +3,7 @@
 use sqlparser::ast as sql;
 
 use crate::bound::Expr;
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState};
 
 use super::Binder;
@@ -183,7 +183,7 @@ fn strong_name(expr: &sql::Expr) -> Option<(String, bool)> {
             });
             last.or_else(|| strong_name(root))
         }
-        E::Function(function) => match forms::internal(&function.name) {
+        E::Function(function) => match Marker::of_name(&function.name) {
             Some(_) => None,
             None => strong(&function.name.0.last()?.as_ident()?.value),
         },

@@ -12,7 +12,7 @@ use sqlparser::ast as sql;
 use storage::Datum;
 
 use crate::bound::{CteId, Expr, ExprKind, OutputColumn, Query, Rel, visit};
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -39,9 +39,9 @@ pub(super) fn items(with: &sql::With) -> Vec<WithItem<'_>> {
     let mut items: Vec<WithItem<'_>> = Vec::with_capacity(with.cte_tables.len());
     for cte in &with.cte_tables {
         let last = items.last_mut().map(|item| &mut item.clauses);
-        match (cte.alias.name.value.as_str(), last) {
-            (forms::SEARCH_DEPTH | forms::SEARCH_BREADTH, Some(clauses)) => clauses.search = Some(cte),
-            (forms::CYCLE, Some(clauses)) => clauses.cycle = Some(cte),
+        match (Marker::of(&cte.alias.name), last) {
+            (Some(Marker::SearchDepth | Marker::SearchBreadth), Some(clauses)) => clauses.search = Some(cte),
+            (Some(Marker::Cycle), Some(clauses)) => clauses.cycle = Some(cte),
             _ => items.push(WithItem {
                 cte,
                 clauses: Clauses::default(),
@@ -89,7 +89,7 @@ impl Binder<'_> {
                 let sequence = names.pop().unwrap_or_default();
                 let by = self.columns_by("search", &names, columns, clause)?;
                 taken.push(("search sequence", sequence.clone()));
-                let is_breadth = clause.alias.name.value == forms::SEARCH_BREADTH;
+                let is_breadth = Marker::SearchBreadth.is(&clause.alias.name);
                 Some(Search {
                     is_breadth,
                     by,

@@ -2,6 +2,7 @@
 
 use sqlparser::ast as sql;
 
+use crate::parse::marker::{Exclusion, Marker};
 use crate::bound::{Expr, ExprKind, Frame, FrameBound, FrameExclusion, FrameUnits, WindowCall};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -105,7 +106,7 @@ impl Binder<'_> {
         let (base, exclude) = base_and_exclusion(spec);
         let mut inherited: Option<sql::WindowSpec> = None;
         if let Some(base) = base {
-            let window = self.named_window(base, position)?;
+            let window = self.named_window(&base, position)?;
             let resolved = self.flatten_window(&window.spec)?;
             let cannot = |what: &str| {
                 SqlError::new(
@@ -146,7 +147,7 @@ impl Binder<'_> {
     fn flatten_window(&mut self, spec: &sql::WindowSpec) -> SqlResult<sql::WindowSpec> {
         let (base, _) = base_and_exclusion(spec);
         let Some(base) = base else { return Ok(spec.clone()) };
-        let window = self.named_window(base, None)?;
+        let window = self.named_window(&base, None)?;
         let resolved = self.flatten_window(&window.spec)?;
         let mut flat = spec.clone();
         flat.window_name = None;
@@ -353,20 +354,19 @@ impl Binder<'_> {
     }
 }
 
-/// The base window's name and the EXCLUDE clause, which the parser keeps in one name (see `parse::forms`).
-fn base_and_exclusion(spec: &sql::WindowSpec) -> (Option<&str>, FrameExclusion) {
+/// The base window's name and the EXCLUDE clause, which the parser keeps in one name (see `parse::marker`).
+fn base_and_exclusion(spec: &sql::WindowSpec) -> (Option<String>, FrameExclusion) {
     let Some(name) = &spec.window_name else {
         return (None, FrameExclusion::NoOthers);
     };
-    let Some(rest) = name.value.strip_prefix("\u{1}exclude ") else {
-        return (Some(&name.value), FrameExclusion::NoOthers);
+    let Some(Marker::Exclude { rows, base }) = Marker::of(name) else {
+        return (Some(name.value.clone()), FrameExclusion::NoOthers);
     };
-    let (what, base) = rest.split_once('\u{1}').unwrap_or((rest, ""));
-    let exclude = match what {
-        "current row" => FrameExclusion::CurrentRow,
-        "group" => FrameExclusion::Group,
-        "ties" => FrameExclusion::Ties,
-        _ => FrameExclusion::NoOthers,
+    let exclusion = match rows {
+        Exclusion::CurrentRow => FrameExclusion::CurrentRow,
+        Exclusion::Group => FrameExclusion::Group,
+        Exclusion::Ties => FrameExclusion::Ties,
+        Exclusion::NoOthers => FrameExclusion::NoOthers,
     };
-    ((!base.is_empty()).then_some(base), exclude)
+    (base, exclusion)
 }

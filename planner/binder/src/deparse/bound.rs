@@ -12,7 +12,7 @@ use crate::bound::{
 use crate::deparse::objects::quote_ident;
 use crate::deparse::signature;
 use crate::eval::SessionView;
-use crate::functions::{self, DOMAIN_CHECK, Function};
+use crate::functions::{self, Function};
 use crate::types::{self, format_type, oid};
 
 /// Writes expressions of one statement.
@@ -412,7 +412,7 @@ impl<'a> Deparser<'a> {
     }
 
     fn write_call(&self, function: &Function, args: &[Expr], ty: Type, out: &mut String) {
-        if function.name == DOMAIN_CHECK
+        if function.is_domain_check()
             && let [value, domain] = args
             && let ExprKind::Literal(Datum::Oid(domain)) = domain.kind
         {

@@ -4,7 +4,6 @@ use storage::{Array, Datum, JsonBuilder, Jsonb};
 
 use super::encode::{key_text, quote, write_json, write_jsonb};
 use super::{built, invalid, texts};
-use crate::VARIADIC_MARK;
 use crate::define::scalar;
 use crate::types::oid::*;
 use crate::{CallContext, Function};
@@ -65,11 +64,11 @@ fn spread<'a>(context: &CallContext<'_>, args: &'a [Datum]) -> Option<Vec<(&'a D
     for (index, value) in args.iter().enumerate() {
         let ty = argument_type(context, index);
         match value {
-            Datum::Array(array) if ty.modifier == VARIADIC_MARK => {
+            Datum::Array(array) if ty.is_variadic_list() => {
                 let element = Type::new(array.element_type);
                 spread.extend(array.elements.iter().map(|value| (value, element)));
             }
-            Datum::Null if ty.modifier == VARIADIC_MARK => return None,
+            Datum::Null if ty.is_variadic_list() => return None,
             _ => spread.push((value, ty)),
         }
     }

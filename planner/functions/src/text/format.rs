@@ -4,7 +4,6 @@ use storage::{Array, Datum};
 
 use super::text_of;
 use crate::CallContext;
-use crate::VARIADIC_MARK;
 use crate::call::argument;
 use crate::types::{self, Type, array, oid, quote_ident};
 use crate::{SqlError, SqlResult, SqlState};
@@ -64,7 +63,7 @@ fn write(context: &CallContext<'_>, ty: Type, datum: &Datum, out: &mut String) -
 
 /// Whether the last argument is an array that was marked VARIADIC.
 fn is_marked(context: &CallContext<'_>) -> bool {
-    context.types.args.last().is_some_and(|ty| ty.modifier == VARIADIC_MARK)
+    context.types.args.last().is_some_and(|ty| ty.is_variadic_list())
 }
 
 /// `concat`

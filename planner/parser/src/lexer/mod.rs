@@ -13,6 +13,7 @@ use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
+use crate::marker;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Longest name in bytes (`NAMEDATALEN - 1`).
@@ -43,18 +44,39 @@ impl Lexeme {
     }
 }
 
-/// Splits a text into tokens without white space and comments.
+/// Who wrote a text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Client,
+    /// Cambium printed it from a tree, so it may hold markers.
+    Stored,
+}
+
+/// Splits a text that was stored, or has passed the syntax check, into tokens without white space and comments.
+///
+/// # Errors
+/// 42601 and others for a malformed token.
 pub fn tokenize(sql: &str) -> SqlResult<Vec<Lexeme>> {
-    match read(sql) {
-        (lexemes, None) => Ok(lexemes),
+    match read(sql, Origin::Stored) {
+        (mut lexemes, None) => {
+            marker::restore(sql, &mut lexemes);
+            Ok(lexemes)
+        }
         (_, Some(error)) => Err(error),
     }
 }
 
+/// As [`tokenize`], for a text that a client wrote.
+pub(crate) fn tokenize_input(sql: &str) -> SqlResult<Vec<Lexeme>> {
+    let (lexemes, malformed) = read(sql, Origin::Client);
+    malformed.map_or(Ok(lexemes), Err)
+}
+
 /// The tokens of a text up to the first one that is none, and what is wrong with that.
-pub(super) fn read(sql: &str) -> (Vec<Lexeme>, Option<SqlError>) {
+pub(super) fn read(sql: &str, origin: Origin) -> (Vec<Lexeme>, Option<SqlError>) {
     let mut lexer = Lexer {
         sql,
+        origin,
         bytes: sql.as_bytes(),
         at: 0,
         line: 1,
@@ -121,6 +143,7 @@ pub fn truncate_name(name: &str) -> &str {
 
 struct Lexer<'a> {
     sql: &'a str,
+    origin: Origin,
     bytes: &'a [u8],
     at: usize,
     /// Line of `counted`, and the column of the character there.
@@ -229,7 +252,8 @@ impl Lexer<'_> {
         let byte = self.peek(0);
         match byte {
             b'\'' => Ok(Token::SingleQuotedString(self.quoted_string(self.at)?)),
-            b'"' => self.quoted_name(),
+            b'"' => self.quoted_name(b'"'),
+            b'`' if self.is_escaped_name(self.at) => self.quoted_name(b'`'),
             b'e' | b'E' if self.peek(1) == b'\'' => self.escape_string(),
             b'n' | b'N' if self.peek(1) == b'\'' => {
                 let start = self.at;
@@ -271,10 +295,15 @@ impl Lexer<'_> {
         token
     }
 
-    fn quoted_name(&mut self) -> SqlResult<Token> {
+    /// Whether a name in backticks begins at a byte (see `marker::stored`).
+    fn is_escaped_name(&self, at: usize) -> bool {
+        self.origin == Origin::Stored && self.bytes[at..].starts_with(&marker::ESCAPED_NAME_START)
+    }
+
+    fn quoted_name(&mut self, quote: u8) -> SqlResult<Token> {
         let start = self.at;
         let value = self
-            .delimited(b'"')
+            .delimited(quote)
             .ok_or_else(|| self.unterminated("quoted identifier", start))?;
         if value.is_empty() {
             return Err(self.error(
@@ -283,7 +312,7 @@ impl Lexer<'_> {
                 start,
             ));
         }
-        Ok(Token::make_word(truncate_name(&value), Some('"')))
+        Ok(quoted_word(&value))
     }
 
     fn syntax_error_at(&self, start: usize, end: usize) -> SqlError {
@@ -375,7 +404,7 @@ impl Lexer<'_> {
     fn operator(&mut self) -> Token {
         let start = self.at;
         let is_comment = |at: usize| matches!(self.bytes[at..], [b'-', b'-', ..] | [b'/', b'*', ..]);
-        let ends = |at: usize| !is_operator(self.bytes[at]) || is_comment(at);
+        let ends = |at: usize| !is_operator(self.bytes[at]) || is_comment(at) || self.is_escaped_name(at);
         let end = (start + 1..self.bytes.len()).find(|at| ends(*at));
         let run = &self.sql[start..end.unwrap_or(self.bytes.len())];
         let is_standard = run.bytes().all(|byte| b"+-*/<>=".contains(&byte));
@@ -386,6 +415,12 @@ impl Lexer<'_> {
         self.at += length;
         operator_token(&run[..length])
     }
+}
+
+/// The token of a quoted name.
+fn quoted_word(name: &str) -> Token {
+    let name = truncate_name(name);
+    Token::make_word(name, Some(marker::quote_style(name)))
 }
 
 /// The token of an operator.

@@ -3,7 +3,7 @@
 use sqlparser::ast::DollarQuotedString;
 use sqlparser::tokenizer::Token;
 
-use super::{Lexer, is_name_part, truncate_name};
+use super::{Lexer, is_name_part, quoted_word};
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Lexer<'_> {
@@ -283,7 +283,7 @@ impl Lexer<'_> {
         if quote == b'\'' {
             Ok(Token::SingleQuotedString(value))
         } else {
-            Ok(Token::make_word(truncate_name(&value), Some('"')))
+            Ok(quoted_word(&value))
         }
     }
 

@@ -4,7 +4,7 @@ use crate::{lexer, parse_input};
 use crate::{SqlResult, SqlState};
 
 fn check(text: &str) -> SqlResult<()> {
-    let (lexemes, malformed) = lexer::read(text);
+    let (lexemes, malformed) = lexer::read(text, lexer::Origin::Client);
     super::check(text, &lexemes, malformed)
 }
 

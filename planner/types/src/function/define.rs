@@ -36,12 +36,12 @@ pub const fn scalar(oid: u32, name: &'static str, args: &'static [u32], returns:
     row(oid, name, args, returns, Body::Scalar(body))
 }
 
-/// Its name, under which it is no user's.
-pub const DOMAIN_CHECK: &str = "\u{1}domain check";
+/// No function that has a name in the catalog has this OID.
+pub(super) const DOMAIN_CHECK_OID: u32 = 0;
 
 /// The check around a value that becomes one of a domain: no user can call it by name.
 pub const fn domain_check(body: ScalarBody) -> Function {
-    let mut function = scalar(0, DOMAIN_CHECK, &[], 0, body);
+    let mut function = scalar(DOMAIN_CHECK_OID, "domain check", &[], 0, body);
     function.strict = false;
     function.volatility = Volatility::Stable;
     function

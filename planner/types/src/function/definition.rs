@@ -127,6 +127,11 @@ impl Function {
     pub fn is_routine(&self) -> bool {
         matches!(self.body, Body::Routine)
     }
+
+    /// Whether it is the check that the binder puts around a value of a domain.
+    pub fn is_domain_check(&self) -> bool {
+        self.oid == super::define::DOMAIN_CHECK_OID
+    }
 }
 
 impl fmt::Debug for Function {
@@ -134,7 +139,3 @@ impl fmt::Debug for Function {
         write!(f, "{}/{}", self.name, self.oid)
     }
 }
-
-/// Type modifier of the last argument of a call with the keyword VARIADIC to a function of VARIADIC "any", which otherwise
-/// could not tell an array that is a list of arguments from an array that is one argument.
-pub const VARIADIC_MARK: i32 = -2;

@@ -13,7 +13,7 @@ mod registry;
 
 pub use casts::{Cast, CastContext, CastMethod};
 pub use convert::{convert, equality_between};
-pub use define::{DOMAIN_CHECK, domain_check};
+pub use define::domain_check;
 pub use definition::*;
 pub use operator::Operator;
 pub use registry::{

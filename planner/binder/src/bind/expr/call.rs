@@ -8,7 +8,7 @@ use super::function::{CallArgs, FunctionChoice, PG_CATALOG};
 use crate::bind::Binder;
 use crate::bound::{Expr, ExprKind, OutputColumn};
 use crate::functions::{self, FunctionKind};
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -20,8 +20,8 @@ pub(in crate::bind) struct CallName {
 
 impl Binder<'_> {
     pub(in crate::bind) fn bind_function(&mut self, function: &sql::Function) -> SqlResult<Expr> {
-        if let Some(name) = forms::internal(&function.name) {
-            return self.bind_internal_call(name, function);
+        if let Some(marker) = Marker::of_name(&function.name) {
+            return self.bind_marker(marker, function);
         }
         if super::row::is_row_constructor(function)
             && let Some(items) = super::row_items(&sql::Expr::Function(function.clone()))
@@ -98,26 +98,14 @@ impl Binder<'_> {
         }
     }
 
-    /// Forms that sqlparser has no node for (see [`forms`]).
-    fn bind_internal_call(&mut self, name: &str, function: &sql::Function) -> SqlResult<Expr> {
-        let args = plain_args(function)?;
-        if let Some(operator) = name.strip_prefix("prefix ") {
-            let [operand] = args.as_slice() else {
-                return Err(self.malformed(function));
-            };
-            return self.bind_prefix(operator, operand);
-        }
-        for (word, all) in [("any ", false), ("all ", true)] {
-            if let Some(operator) = name.strip_prefix(word) {
-                let [left, right] = args.as_slice() else {
-                    return Err(self.malformed(function));
-                };
-                return self.bind_quantified_named(left, operator, right, all);
+    /// An expression that sqlparser has no node for.
+    fn bind_marker(&mut self, marker: Marker, function: &sql::Function) -> SqlResult<Expr> {
+        match (marker, plain_args(function)?.as_slice()) {
+            (Marker::Prefix(operator), [operand]) => self.bind_prefix(&operator, operand),
+            (Marker::Quantified { operator, is_all }, [left, right]) => {
+                self.bind_quantified_named(left, &operator, right, is_all)
             }
-        }
-        match (name, args.as_slice()) {
-            ("between symmetric", &[a, b, c]) => self.bind_between_symmetric([a, b, c], false),
-            ("not between symmetric", &[a, b, c]) => self.bind_between_symmetric([a, b, c], true),
+            (Marker::BetweenSymmetric { is_negated }, &[a, b, c]) => self.bind_between_symmetric([a, b, c], is_negated),
             _ => Err(self.malformed(function)),
         }
     }
@@ -312,7 +300,7 @@ impl Binder<'_> {
             }
             match expr {
                 FunctionArgExpr::Expr(sql::Expr::Function(inner))
-                    if forms::internal(&inner.name) == Some("variadic") =>
+                    if Marker::of_name(&inner.name) == Some(Marker::Variadic) =>
                 {
                     call.variadic = true;
                     for arg in plain_args(inner)? {

@@ -10,7 +10,6 @@ use crate::bind::coerce;
 use crate::bound::shape::record_type;
 use crate::bound::{Expr, ExprKind};
 use crate::catalog::acl;
-pub use crate::functions::VARIADIC_MARK;
 use crate::functions::{self, CastContext, Function, FunctionKind};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -157,7 +156,7 @@ impl Binder<'_> {
         for (i, (arg, &ty)) in call.args.into_iter().zip(&arg_types).enumerate() {
             let mut converted = self.coerce_implicit(arg, Type::new(ty))?;
             if call.variadic && i == last && function.args.last() == Some(&oid::ANY) {
-                converted.ty.modifier = VARIADIC_MARK;
+                converted.ty = Type::variadic_list(converted.ty.oid);
             }
             args.push(converted);
         }

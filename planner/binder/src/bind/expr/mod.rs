@@ -16,7 +16,6 @@ mod subquery;
 pub(super) use call::CallName;
 pub(super) use field::take_field;
 pub(super) use function::FunctionChoice;
-pub use function::VARIADIC_MARK;
 pub(super) use row::{RowItem, ends_in_star, row_items};
 pub(super) use subquery::column as expr_column;
 

@@ -6,7 +6,7 @@ use crate::bind::Binder;
 use crate::bound::shape::record_type;
 use crate::bound::{Comparison, Expr, ExprKind, RowPair};
 use crate::functions;
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -53,7 +53,7 @@ pub(super) fn is_row_constructor(function: &sql::Function) -> bool {
 
 /// Whether a chain of fields ends in the star of `(row).*`.
 pub(in crate::bind) fn ends_in_star(chain: &[sql::AccessExpr]) -> bool {
-    matches!(chain.last(), Some(sql::AccessExpr::Dot(sql::Expr::Identifier(ident))) if ident.value == forms::STAR)
+    matches!(chain.last(), Some(sql::AccessExpr::Dot(sql::Expr::Identifier(ident))) if Marker::Star.is(ident))
 }
 
 impl Binder<'_> {

@@ -13,7 +13,7 @@ use crate::bind::Binder;
 use crate::bind::context::Context;
 use crate::bind::expr::{row_items, take_field};
 use crate::bound::{Assignment, ColumnId, Expr, ExprKind, Subquery, SubqueryKind};
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -195,7 +195,7 @@ impl Binder<'_> {
         let mut steps = Vec::new();
         for part in parts {
             match part {
-                ObjectNamePart::Function(function) if function.name.value == forms::SUBSCRIPT => {
+                ObjectNamePart::Function(function) if Marker::Subscript.is(&function.name) => {
                     steps.push(read_step(&function.args)?);
                 }
                 ObjectNamePart::Identifier(field) => {
@@ -456,7 +456,7 @@ fn read_step(args: &[sql::FunctionArg]) -> SqlResult<Step<'_>> {
     let sql::Expr::Function(function) = inner else {
         return Ok(Step::Index(inner));
     };
-    if forms::internal(&function.name) != Some("slice") {
+    if Marker::of_name(&function.name) != Some(Marker::Slice) {
         return Ok(Step::Index(inner));
     }
     let sql::FunctionArguments::List(list) = &function.args else {
@@ -467,7 +467,7 @@ fn read_step(args: &[sql::FunctionArg]) -> SqlResult<Step<'_>> {
         .iter()
         .map(|arg| match arg {
             sql::FunctionArg::Unnamed(sql::FunctionArgExpr::Expr(sql::Expr::Identifier(ident)))
-                if ident.value == forms::ABSENT =>
+                if Marker::Absent.is(ident) =>
             {
                 None
             }

@@ -10,7 +10,7 @@ use crate::bind::same::same;
 use crate::bind::scope::{Item, ItemColumn};
 use crate::bound::{ColumnId, ConflictUpdate, Expr, ExprKind, OnConflict};
 use crate::catalog::{ConstraintKind, Index, IndexSource};
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Binder<'_> {
@@ -65,7 +65,7 @@ impl Binder<'_> {
         Ok(OnConflict { arbiters, update })
     }
 
-    /// A constraint by name, or the keys and predicate that the parser keeps in a name (see `parse::forms`).
+    /// A constraint by name, or the keys and predicate that the parser keeps in a name (see `parse::marker`).
     fn arbiters_named(
         &mut self,
         target: &Target,
@@ -109,12 +109,12 @@ impl Binder<'_> {
                 sql::FunctionArg::Unnamed(sql::FunctionArgExpr::Expr(expr)) => Some(expr),
                 _ => None,
             });
-            match function.name.value.as_str() {
-                forms::CONFLICT => {
+            match Marker::of(&function.name) {
+                Some(Marker::Conflict) => {
                     place = self.at(function.name.span);
                     keys.extend(args);
                 }
-                forms::WHERE => predicate = args.into_iter().next(),
+                Some(Marker::Where) => predicate = args.into_iter().next(),
                 _ => {}
             }
         }

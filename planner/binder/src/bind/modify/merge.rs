@@ -10,7 +10,7 @@ use crate::bind::context::Context;
 use crate::bound::{ColumnId, Expr, JoinKind, MergeAction, MergeActionKind, Modify, ModifyKind, Rel};
 use crate::catalog::acl;
 use crate::catalog::{Relation, RelationKind};
-use crate::parse::forms;
+use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState};
 
 use super::insert::Overriding;
@@ -138,10 +138,10 @@ impl Binder<'_> {
         let sql::MergeInsertKind::Values(given) = &insert.kind else {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error in MERGE"));
         };
-        // The parser keeps OVERRIDING and DEFAULT VALUES as names nobody can write (see `parse::merge`).
+        // The parser keeps OVERRIDING and DEFAULT VALUES as markers.
         let (overriding, names) = match insert.columns.split_first() {
-            Some((mark, rest)) if is_mark(mark, forms::OVERRIDING_SYSTEM) => (Overriding::System, rest),
-            Some((mark, rest)) if is_mark(mark, forms::OVERRIDING_USER) => (Overriding::User, rest),
+            Some((mark, rest)) if Marker::of_name(mark) == Some(Marker::OverridingSystem) => (Overriding::System, rest),
+            Some((mark, rest)) if Marker::of_name(mark) == Some(Marker::OverridingUser) => (Overriding::User, rest),
             _ => (Overriding::Nothing, insert.columns.as_slice()),
         };
         let mut columns = self.insert_columns(target, names)?;
@@ -195,11 +195,7 @@ fn source_name(source: &sql::TableFactor) -> Option<&str> {
     }
 }
 
-fn is_mark(name: &sql::ObjectName, mark: &str) -> bool {
-    matches!(name.0.as_slice(), [part] if part.as_ident().is_some_and(|ident| ident.value == mark))
-}
-
 fn is_default_values(values: &sql::Values) -> bool {
     let [row] = values.rows.as_slice() else { return false };
-    matches!(row.content.as_slice(), [sql::Expr::Identifier(ident)] if ident.value == forms::DEFAULT_VALUES)
+    matches!(row.content.as_slice(), [sql::Expr::Identifier(ident)] if Marker::DefaultValues.is(ident))
 }

@@ -296,7 +296,7 @@ impl Binder<'_> {
         let demanded = quals.into_iter().filter(|(view, _)| checked.contains(&view.id));
         demanded
             .map(|(view, qual)| {
-                let column = self.new_column("\u{1}check option", Type::BOOL);
+                let column = self.new_column("check option", Type::BOOL);
                 (view.name.clone(), (column, qual))
             })
             .unzip()
