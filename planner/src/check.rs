@@ -4,6 +4,8 @@
 //! entries of each index are read back. The two multisets are compared by count and by a sum of hashes, so that the memory
 //! it takes does not depend on the data. A row must also lie under its own primary key.
 
+mod session;
+
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -16,12 +18,12 @@ use txn::{AtRest, KeyRange, Node, Transaction, TransactionOptions};
 use crate::catalog::registry::{self, REGISTRY};
 use crate::catalog::{Catalog, Column, Index, Relation, RelationKind};
 use crate::eval::EvalContext;
-use crate::eval::session::FixedSession;
 use crate::modify::index;
 use crate::modify::program::TableProgram;
 use crate::modify::writer::primary_key;
 use crate::statement::Planner;
 use crate::{SqlError, SqlResult, SqlState};
+use session::CheckSession;
 
 /// What was looked at.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,8 +91,10 @@ pub fn check_replicas(node: &Node) -> BoxFuture<'_, SqlResult<Checked>> {
 }
 
 async fn compare_replicas(node: &Node) -> SqlResult<Checked> {
+    // No planner is made for this check.
+    planner_functions::install();
     let replicas = node.at_rest()?;
-    let catalog = registry::build(replicas.rows(REGISTRY), 0, None).await?;
+    let catalog = Arc::new(registry::build(replicas.rows(REGISTRY), 0, None).await?);
     let mut checked = Checked {
         left_out: vec!["replicas on other nodes are not looked at".into()],
         ..Checked::default()
@@ -113,8 +117,7 @@ async fn compare_replicas(node: &Node) -> SqlResult<Checked> {
             ));
             continue;
         }
-        let program = TableProgram::new(&catalog, &FixedSession::default(), &table)?;
-        check_table(&Source::Replicas(&replicas), &program, &mut checked).await?;
+        check_table(&Source::Replicas(&replicas), &catalog, &table, &mut checked).await?;
     }
     Ok(checked)
 }
@@ -143,17 +146,21 @@ impl Planner {
                 ..TransactionOptions::default()
             });
             transaction.begin_statement(true).await?;
-            let program = TableProgram::new(&catalog, &FixedSession::default(), &table)?;
-            check_table(&Source::Shards(&transaction), &program, &mut checked).await?;
+            check_table(&Source::Shards(&transaction), &catalog, &table, &mut checked).await?;
             transaction.rollback().await;
         }
         Ok(checked)
     }
 }
 
-async fn check_table(source: &Source<'_>, program: &TableProgram, checked: &mut Checked) -> SqlResult<()> {
-    let table: &Arc<Relation> = &program.table;
-    let session = FixedSession::default();
+async fn check_table(
+    source: &Source<'_>,
+    catalog: &Arc<Catalog>,
+    table: &Arc<Relation>,
+    checked: &mut Checked,
+) -> SqlResult<()> {
+    let session = CheckSession::new(catalog, table);
+    let program = &TableProgram::new(catalog, &session, table)?;
     let context = EvalContext {
         session: &session,
         parameters: &[],
