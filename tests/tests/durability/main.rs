@@ -5,5 +5,6 @@ mod crash;
 mod datasets;
 mod devices;
 mod large;
+mod released;
 mod split;
 mod start;
