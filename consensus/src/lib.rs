@@ -54,6 +54,8 @@ pub mod transport;
 pub mod types;
 
 #[cfg(test)]
+mod golden_bytes;
+#[cfg(test)]
 mod tests;
 
 pub use digest::Digest;

@@ -18,6 +18,8 @@ mod routing;
 mod timestamp;
 
 #[cfg(test)]
+mod golden_bytes;
+#[cfg(test)]
 mod tests;
 
 pub use cluster::join as network;

@@ -30,6 +30,8 @@ mod scan;
 mod visit;
 
 #[cfg(test)]
+mod golden_bytes;
+#[cfg(test)]
 mod parts_law;
 #[cfg(test)]
 mod tests;

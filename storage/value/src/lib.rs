@@ -11,6 +11,9 @@ pub mod path;
 pub mod shape;
 pub mod version;
 
+#[cfg(test)]
+mod golden_bytes;
+
 pub use datum::{Array, Datum, Interval, Row};
 pub use error::{StorageError, StorageResult};
 pub use jsonb::{JsonBuilder, JsonError, JsonKind, JsonRef, JsonValue, Jsonb};

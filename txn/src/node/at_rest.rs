@@ -29,12 +29,12 @@ use crate::routing::placement::{META, Placement, ShardId};
 use crate::{IndexId, Node, TableId, TxnError};
 
 /// Key in local metadata of what the replicas here are known to have.
-const COMPLETE: &[u8] = b"complete";
+pub(crate) const COMPLETE: &[u8] = b"complete";
 /// Rows or entries that are read in one go.
 const READ_AT_ONCE: usize = 1024;
 
 /// By shard: an entry of its log, and the timestamp up to which a replica has everything that has applied it.
-type Complete = BTreeMap<ShardId, (u64, Timestamp)>;
+pub(crate) type Complete = BTreeMap<ShardId, (u64, Timestamp)>;
 
 /// Replicas of one node at the newest timestamp at which all of them have everything.
 pub struct AtRest {

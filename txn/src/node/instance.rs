@@ -166,13 +166,13 @@ const CLOCK_SKEW_MS_MAX: u64 = 1000;
 const PATHS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Key in local metadata of the start this node had last.
-const START: &[u8] = b"start";
+pub(crate) const START: &[u8] = b"start";
 
 /// Key in local metadata that says that the groups a directory began with have been made.
-const FOUNDED: &[u8] = b"founded";
+pub(crate) const FOUNDED: &[u8] = b"founded";
 
 /// Key in local metadata of the number of shards a data directory was made with.
-const SHARD_COUNT: &[u8] = b"shard-count";
+pub(crate) const SHARD_COUNT: &[u8] = b"shard-count";
 
 /// A row of `pg_locks`.
 #[derive(Clone, Debug)]
@@ -617,7 +617,7 @@ impl NodeInner {
 const START_ROOM: u64 = 2_000 << crate::timestamp::oracle::COUNTER_BITS;
 
 /// Numbers this start of the node: above every earlier one, and all its transactions, durably.
-fn begin_incarnation(engine: &Engine, node: NodeId) -> Result<Incarnation, TxnError> {
+pub(crate) fn begin_incarnation(engine: &Engine, node: NodeId) -> Result<Incarnation, TxnError> {
     let last = match engine.local_get(START)? {
         None => 0,
         Some(bytes) => match <[u8; 8]>::try_from(bytes.as_slice()) {
@@ -636,7 +636,7 @@ fn begin_incarnation(engine: &Engine, node: NodeId) -> Result<Incarnation, TxnEr
 }
 
 /// The number of shards of the directory: what it was made with, whatever is asked for now.
-fn shard_count(engine: &Engine, wanted: u32) -> Result<u32, TxnError> {
+pub(crate) fn shard_count(engine: &Engine, wanted: u32) -> Result<u32, TxnError> {
     if let Some(bytes) = engine.local_get(SHARD_COUNT)? {
         return match <[u8; 4]>::try_from(bytes.as_slice()) {
             Ok(bytes) => Ok(u32::from_be_bytes(bytes)),

@@ -48,11 +48,11 @@ pub(crate) struct Replicas {
 }
 
 /// Key in local metadata of the groups this node has a replica of, if others decide that.
-const REPLICAS: &[u8] = b"replicas";
+pub(crate) const REPLICAS: &[u8] = b"replicas";
 /// What keys in local metadata begin with that name groups this node does not found any more; the group follows.
 const JOINED: &[u8] = b"joined/";
 
-fn joined(id: ShardId) -> Vec<u8> {
+pub(crate) fn joined(id: ShardId) -> Vec<u8> {
     [JOINED, &id.to_be_bytes()].concat()
 }
 

@@ -296,3 +296,6 @@ fn decode(catalog: &mut Catalog, key: &Key, row: &Row, known: Option<&Catalog>) 
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod golden_rows;

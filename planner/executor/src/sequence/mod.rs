@@ -331,6 +331,15 @@ mod tests {
     use super::*;
     use crate::Type;
 
+    #[test]
+    fn golden_state() {
+        for (last, is_called, stored) in [(258, true, "000000000000010201"), (-2, false, "fffffffffffffffe00")] {
+            let state = State { last, is_called };
+            assert_eq!(golden::hex(&state.encode()), stored);
+            assert_eq!(State::decode(&state.encode()).unwrap(), state);
+        }
+    }
+
     fn parameters(increment: i64, cycle: bool) -> Sequence {
         Sequence {
             ty: Type::INT8,

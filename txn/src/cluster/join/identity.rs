@@ -63,3 +63,25 @@ impl Identity {
         Ok(engine.local_put(IDENTITY, &encode(self)?)?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_identity() {
+        let place = Place {
+            cluster: ClusterId(*b"cluster-uuid-001"),
+            node: 300,
+            is_founder: true,
+        };
+        let identity = Identity {
+            uuid: *b"node-uuid-000002",
+            place: Some(place),
+        };
+        golden::check("src/golden_bytes/identity.txt", |golden| {
+            golden.bytes("key", IDENTITY);
+            crate::golden_bytes::pin(golden, "value", &identity);
+        });
+    }
+}
