@@ -8,7 +8,7 @@ use futures::{FutureExt, StreamExt};
 use planner_columnar::Columnar;
 pub use planner_executor::statement::*;
 use planner_executor::{Executor, Extensions};
-use sqlparser::ast::Statement;
+
 use storage::Datum;
 use txn::Node;
 
@@ -18,6 +18,8 @@ use crate::catalog::Catalog;
 use crate::eval::session::FixedSession;
 use crate::eval::{EvalContext, SessionView};
 use crate::explain::Explain;
+use crate::parse::Statement;
+use crate::parse::ddl::Ddl;
 use crate::relational::KeyedPlan;
 use crate::system::{System, lock_name};
 use crate::{SqlResult, Type, ddl, parse};
@@ -41,7 +43,7 @@ pub struct Prepared {
 /// What a prepared statement runs.
 pub(crate) enum Plan {
     Data(DataStatement),
-    Ddl(Parsed),
+    Ddl(Parsed, Arc<Ddl>),
     Explain(Explain),
 }
 
@@ -63,7 +65,7 @@ impl Prepared {
     pub(crate) fn data_plan(&self) -> Option<&DataPlan> {
         match &*self.plan {
             Plan::Data(statement) => Some(&statement.plan),
-            Plan::Ddl(_) | Plan::Explain(_) => None,
+            Plan::Ddl(..) | Plan::Explain(_) => None,
         }
     }
 
@@ -72,7 +74,7 @@ impl Prepared {
             parameters: parameters.into(),
             columns: columns.map(Arc::from),
             catalog_version: catalog.version,
-            is_ddl: matches!(&plan, Plan::Ddl(parsed) if !matches!(parsed.ast.tree(), Some(Statement::Lock(_)))),
+            is_ddl: matches!(&plan, Plan::Ddl(_, command) if !matches!(**command, Ddl::Lock(_))),
             tables: [].into(),
             plan: Arc::new(plan),
         }
@@ -100,7 +102,7 @@ impl Prepared {
                 matches!(&statement.plan, DataPlan::Query(planned) if !planned.query.rel.may_write())
             }
             Plan::Explain(explain) => explain.only_reads(),
-            Plan::Ddl(_) => false,
+            Plan::Ddl(..) => false,
         }
     }
 
@@ -108,7 +110,7 @@ impl Prepared {
     pub fn is_cacheable(&self) -> bool {
         match &*self.plan {
             Plan::Data(_) => true,
-            Plan::Ddl(_) | Plan::Explain(_) => false,
+            Plan::Ddl(..) | Plan::Explain(_) => false,
         }
     }
 
@@ -222,10 +224,11 @@ impl Planner {
         statement: &Parsed,
         parameter_types: &[u32],
     ) -> SqlResult<Prepared> {
-        if statement.ast.tree().is_some_and(ddl::is_ddl) {
-            return Ok(Prepared::new(Vec::new(), None, Plan::Ddl(statement.clone()), catalog));
+        if let Statement::Ddl(command) = &*statement.ast {
+            let plan = Plan::Ddl(statement.clone(), command.clone());
+            return Ok(Prepared::new(Vec::new(), None, plan, catalog));
         }
-        if let parse::Statement::Explain(written) = &*statement.ast {
+        if let Statement::Explain(written) = &*statement.ast {
             let inner = Explain::inner(written, statement)?;
             let inner = self.prepare(catalog, session, &inner, parameter_types)?;
             let parameters = inner.parameters.to_vec();
@@ -251,7 +254,7 @@ impl Planner {
     ) -> BoxFuture<'a, SqlResult<Execution>> {
         match &*prepared.plan {
             Plan::Data(statement) => self.executor.execute(context, statement),
-            Plan::Ddl(parsed) => ddl::run(&self.executor, context, parsed),
+            Plan::Ddl(parsed, command) => ddl::run(&self.executor, context, parsed, command),
             Plan::Explain(explain) => async move {
                 let lines = explain.run(self, context).await?;
                 Ok(Execution::Rows {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use planner::cached::{CachedStatement, Found};
 use planner::catalog::Catalog;
 use planner::eval::SessionView;
+use planner::parse::ddl::Ddl;
 use planner::routine::Calls;
 use planner::session::ExecutionSession;
 use planner::statement::{Execution, Parsed, Prepared, StatementContext, Verb};
@@ -332,20 +333,16 @@ impl Session {
 
     /// Refuses statements where PostgreSQL refuses them: writes in READ ONLY, some inside blocks, some outside.
     fn check_place(&self, statement: &parse::Statement) -> SqlResult<()> {
-        let statement = match statement {
-            parse::Statement::Query(tree) => &**tree,
+        let written = match statement {
+            parse::Statement::Query(tree) => writes(tree),
             parse::Statement::Explain(explain) if explain.analyzes() => return self.check_place(&explain.statement),
-            parse::Statement::Explain(_) | parse::Statement::Command(_) => return Ok(()),
+            parse::Statement::Explain(_) | parse::Statement::Command(_) => None,
+            parse::Statement::Ddl(ddl) => {
+                self.check_block(ddl)?;
+                (!matches!(**ddl, Ddl::Lock(_))).then(|| ddl.tag())
+            }
         };
-        if let Some(what) = never_in_block(statement)
-            && self.block != Block::Idle
-        {
-            return Err(block::forbids_block(what));
-        }
-        if matches!(statement, ast::Statement::Lock(_)) && self.block == Block::Idle {
-            return Err(block::needs_block("LOCK TABLE"));
-        }
-        if let Some(what) = writes(statement)
+        if let Some(what) = written
             && self.is_read_only()
         {
             return Err(SqlError::new(
@@ -355,24 +352,14 @@ impl Session {
         }
         Ok(())
     }
-}
 
-/// Statements that commit by themselves.
-fn never_in_block(statement: &ast::Statement) -> Option<&'static str> {
-    match statement {
-        ast::Statement::CreateDatabase { or_replace: false, .. } => Some("CREATE DATABASE"),
-        ast::Statement::Drop {
-            object_type: ast::ObjectType::Database,
-            ..
-        } => Some("DROP DATABASE"),
-        ast::Statement::CreateIndex(index) if index.concurrently => Some("CREATE INDEX CONCURRENTLY"),
-        // See `planner::parse`: nothing else is written so.
-        ast::Statement::Drop {
-            object_type: ast::ObjectType::Index,
-            purge: true,
-            ..
-        } => Some("DROP INDEX CONCURRENTLY"),
-        _ => None,
+    /// Refuses DDL that commits by itself inside a block, and LOCK outside of one.
+    fn check_block(&self, ddl: &Ddl) -> SqlResult<()> {
+        match (ddl.forbidden_in_block(), self.block == Block::Idle) {
+            (Some(what), false) => Err(block::forbids_block(what)),
+            (None, true) if matches!(ddl, Ddl::Lock(_)) => Err(block::needs_block(ddl.tag())),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -384,36 +371,6 @@ fn writes(statement: &ast::Statement) -> Option<&'static str> {
         ast::Statement::Update(_) => Some("UPDATE"),
         ast::Statement::Delete(_) => Some("DELETE"),
         ast::Statement::Merge(_) => Some("MERGE"),
-        ast::Statement::Truncate(_) => Some("TRUNCATE TABLE"),
-        ast::Statement::CreateTable(_) => Some("CREATE TABLE"),
-        ast::Statement::CreateView(_) => Some("CREATE VIEW"),
-        ast::Statement::CreateIndex(_) => Some("CREATE INDEX"),
-        ast::Statement::CreateSequence { .. } => Some("CREATE SEQUENCE"),
-        ast::Statement::CreateSchema { .. } => Some("CREATE SCHEMA"),
-        // See `planner::parse`: nothing else is written so.
-        ast::Statement::CreateDatabase { or_replace: true, .. } => Some("ALTER DATABASE"),
-        ast::Statement::CreateDatabase { .. } => Some("CREATE DATABASE"),
-        ast::Statement::CreateRole(_) => Some("CREATE ROLE"),
-        ast::Statement::AlterTable(_) => Some("ALTER TABLE"),
-        ast::Statement::AlterIndex { .. } => Some("ALTER INDEX"),
-        ast::Statement::AlterView { .. } => Some("ALTER VIEW"),
-        ast::Statement::AlterRole { .. } => Some("ALTER ROLE"),
-        ast::Statement::Drop { object_type, .. } => Some(match object_type {
-            ast::ObjectType::Table => "DROP TABLE",
-            ast::ObjectType::View => "DROP VIEW",
-            ast::ObjectType::Index => "DROP INDEX",
-            ast::ObjectType::Sequence => "DROP SEQUENCE",
-            ast::ObjectType::Schema => "DROP SCHEMA",
-            ast::ObjectType::Role => "DROP ROLE",
-            ast::ObjectType::Database => "DROP DATABASE",
-            _ => "DROP",
-        }),
-        ast::Statement::CreateFunction(_) => Some("CREATE FUNCTION"),
-        ast::Statement::AlterFunction(_) => Some("ALTER FUNCTION"),
-        ast::Statement::DropFunction(_) => Some("DROP FUNCTION"),
-        ast::Statement::Comment { .. } => Some("COMMENT"),
-        ast::Statement::Grant(_) => Some("GRANT"),
-        ast::Statement::Revoke(_) => Some("REVOKE"),
         _ => None,
     }
 }

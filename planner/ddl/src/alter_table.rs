@@ -1,29 +1,27 @@
-//! ALTER TABLE (and VIEW, SEQUENCE, INDEX RENAME, which share its syntax).
+//! ALTER TABLE, and the forms of ALTER VIEW, MATERIALIZED VIEW and SEQUENCE that share its actions.
 
-use sqlparser::ast::{
-    AlterColumnOperation, AlterTable, AlterTableOperation, Ident, RenameTableNameKind, TableConstraint,
-};
+use sqlparser::ast::Ident;
 use storage::Datum;
 use txn::Mode;
 
 use super::Ddl;
-use super::create_table::from_table_constraint;
-use super::identity::refuse_default;
+
 use super::known_paths::{closed_by, forget_column};
 use super::names::fold;
 use super::propagate::check_only;
+use super::storage_parameters::{self, Holder};
 use crate::bind::Renaming;
 use crate::catalog::registry::Object;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, Relation, RelationKind, acl};
 use crate::modify::deferred::check_unused;
-use crate::parse::identity::Change;
-use crate::parse::{self, alter};
-use crate::statement::Tag;
+use crate::parse::ddl::{
+    AlterTable, AlterTableAction, ColumnChange, ColumnDef, IdentityChange, RelationClass, TableConstraint,
+};
 use crate::{SqlError, SqlResult, SqlState, stored};
 use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
-    pub(super) async fn alter_table(&self, alter: &AlterTable) -> SqlResult<Tag> {
+    pub(super) async fn alter_table(&self, alter: &AlterTable) -> SqlResult<()> {
         let found = match self.find(&alter.name) {
             Ok(found) => found.clone(),
             Err(error)
@@ -35,12 +33,16 @@ impl Ddl<'_> {
                     SqlState::SUCCESSFUL_COMPLETION,
                     format!("relation \"{name}\" does not exist, skipping"),
                 );
-                return Ok(Tag::Text("ALTER TABLE"));
+                return Ok(());
             }
             Err(error) => return Err(error),
         };
+        if let [AlterTableAction::Hierarchy(change)] = alter.actions.as_slice() {
+            return self.change_hierarchy(&alter.name, change).await;
+        }
         self.check_owner(&found)?;
-        let mode = lock_for(&found, &alter.operations);
+        check_class(&found, alter.class)?;
+        let mode = lock_for(&found, &alter.actions);
         if matches!(found.kind, RelationKind::Table | RelationKind::View) {
             self.lock_table(&found, mode).await?;
         }
@@ -49,11 +51,11 @@ impl Ddl<'_> {
         }
         let is_alone = alter.only && !found.is_partitioned();
         if is_alone && !self.catalog().children_of(found.id).is_empty() {
-            let mut operations = alter.operations.iter();
+            let mut operations = alter.actions.iter();
             operations.try_for_each(|operation| check_only(&found, operation))?;
         }
         let mut table = Relation::clone(&found);
-        let mut operations: Vec<&AlterTableOperation> = alter.operations.iter().collect();
+        let mut operations: Vec<&AlterTableAction> = alter.actions.iter().collect();
         operations.sort_by_key(|operation| pass(operation));
         let first = operations.partition_point(|operation| pass(operation) < Pass::Type);
         let last = operations.partition_point(|operation| pass(operation) <= Pass::Type);
@@ -66,7 +68,7 @@ impl Ddl<'_> {
             if found.constraints.iter().any(|constraint| constraint.is_unproven) {
                 self.put_remark(&table)?;
             }
-            return Ok(Tag::Text("ALTER TABLE"));
+            return Ok(());
         }
         self.check_partition_keys(&table)?;
         self.put_relation(&table)?;
@@ -74,14 +76,10 @@ impl Ddl<'_> {
             true => self.leave_to_children(&found, &table).await?,
             false => self.propagate(&found, &table, alter, &mut Vec::new()).await?,
         }
-        Ok(Tag::Text(match found.kind {
-            RelationKind::View => "ALTER VIEW",
-            RelationKind::Sequence => "ALTER SEQUENCE",
-            RelationKind::Table | RelationKind::System | RelationKind::Composite => "ALTER TABLE",
-        }))
+        Ok(())
     }
 
-    async fn alter_each(&self, table: &mut Relation, operations: &[&AlterTableOperation]) -> SqlResult<()> {
+    async fn alter_each(&self, table: &mut Relation, operations: &[&AlterTableAction]) -> SqlResult<()> {
         for operation in operations {
             self.check_inherited(table, operation)?;
             self.alter_one(table, operation).await?;
@@ -89,173 +87,159 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn alter_one(&self, table: &mut Relation, operation: &AlterTableOperation) -> SqlResult<()> {
-        match operation {
-            AlterTableOperation::AddColumn {
-                if_not_exists,
-                column_def,
-                ..
-            } => {
-                let name = fold(&column_def.name);
-                if *if_not_exists && find_column(table, &name).is_some() {
-                    let message = format!(
-                        "column \"{name}\" of relation \"{}\" already exists, skipping",
-                        table.name
-                    );
-                    self.notice(SqlState::DUPLICATE_COLUMN, message);
-                    return Ok(());
+    async fn alter_one(&self, table: &mut Relation, action: &AlterTableAction) -> SqlResult<()> {
+        match action {
+            AlterTableAction::AddColumn { column, if_not_exists } => {
+                let name = fold(&column.name);
+                if find_column(table, &name).is_none() {
+                    return self.alter_add_column(table, column).await;
                 }
-                if find_column(table, &name).is_some() {
-                    return Err(SqlError::new(
-                        SqlState::DUPLICATE_COLUMN,
-                        format!("column \"{name}\" of relation \"{}\" already exists", table.name),
-                    ));
+                let message = format!("column \"{name}\" of relation \"{}\" already exists", table.name);
+                if !if_not_exists {
+                    return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
                 }
-                self.alter_add_column(table, column_def).await
-            }
-            AlterTableOperation::DropColumn {
-                column_names,
-                if_exists,
-                drop_behavior,
-                ..
-            } => {
-                let cascade = matches!(drop_behavior, Some(sqlparser::ast::DropBehavior::Cascade));
-                for name in column_names {
-                    self.alter_drop_column(table, name, *if_exists, cascade).await?;
-                }
+                self.notice(SqlState::DUPLICATE_COLUMN, format!("{message}, skipping"));
                 Ok(())
             }
-            AlterTableOperation::RenameColumn {
-                old_column_name,
-                new_column_name,
-            } => {
-                self.alter_rename_column(table, old_column_name, new_column_name)?;
+            AlterTableAction::DropColumn {
+                name,
+                if_exists,
+                cascade,
+            } => self.alter_drop_column(table, name, *if_exists, *cascade).await,
+            AlterTableAction::AlterColumn { name, change } => self.alter_column(table, name, change).await,
+            AlterTableAction::RenameColumn { old, new } => {
+                self.alter_rename_column(table, old, new)?;
                 self.rename_in_views(&Renaming::Column {
                     of: &self.catalog().family_of(table.id),
-                    old: &fold(old_column_name),
-                    new: &fold(new_column_name),
+                    old: &fold(old),
+                    new: &fold(new),
                 })
             }
-            AlterTableOperation::RenameTable { table_name } => {
-                let (RenameTableNameKind::To(name) | RenameTableNameKind::As(name)) = table_name;
-                if let Some(schema) = alter::new_schema(name) {
-                    return self.move_to_schema(table, &fold(&schema));
-                }
-                self.check_in_schema(table.schema)?;
-                let name = self.split(name)?.1;
-                self.check_free(table.schema, &name, false)?;
-                table.name = name;
-                let schema = self.catalog().schemas.get(&table.schema);
-                self.rename_in_views(&Renaming::Relation {
-                    id: table.id,
-                    schema: schema.map_or("", |schema| &schema.name),
-                    name: &table.name,
-                })
+            AlterTableAction::AddConstraint { constraint, not_valid } => {
+                self.alter_add_constraint(table, constraint, *not_valid).await
             }
-            AlterTableOperation::RenameConstraint { old_name, new_name } => {
-                let (old, new) = (fold(old_name), fold(new_name));
-                let table_name = table.name.clone();
-                if table.constraints.iter().any(|constraint| constraint.name == new) {
-                    let message = format!("constraint \"{new}\" for relation \"{table_name}\" already exists");
-                    return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
-                }
-                let schema = table.schema;
-                let constraint = table.constraints.iter_mut().find(|constraint| constraint.name == old);
-                let constraint = constraint.ok_or_else(|| missing_constraint(&old, &table_name))?;
-                constraint.name.clone_from(&new);
-                for index in table.indexes.iter_mut().filter(|index| index.name == old) {
-                    self.check_free(schema, &new, false)?;
-                    index.name.clone_from(&new);
-                }
-                Ok(())
-            }
-            AlterTableOperation::AddConstraint { constraint, not_valid } => {
-                if let Some(column) = closed_by(constraint) {
-                    let name = fold(column);
-                    let at = find_column(table, &name).ok_or_else(|| {
-                        let message = format!("column \"{name}\" does not exist");
-                        SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-                    })?;
-                    return self.alter_closed(table, at, true).await;
-                }
-                let kept_by_index = match constraint {
-                    TableConstraint::PrimaryKey(_) => Some("PRIMARY KEY"),
-                    TableConstraint::Unique(_) => Some("UNIQUE"),
-                    _ => None,
-                };
-                if let Some(kind) = kept_by_index.filter(|_| *not_valid) {
-                    let message = format!("{kind} constraints cannot be marked NOT VALID");
-                    return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-                }
-                let before = table.constraints.len();
-                let added = vec![from_table_constraint(constraint)?];
-                let added = self.add_constraints(table, added).await;
-                added.map_err(|error| match constraint {
-                    // The columns of a primary key are made NOT NULL first.
-                    TableConstraint::PrimaryKey(_) => {
-                        let of = format!("of relation \"{}\"", table.name);
-                        error.with_message(|message| message.replace("named in key", &of))
-                    }
-                    _ => error,
-                })?;
-                self.check_expressions(table)?;
-                if !not_valid {
-                    return self.validate_added(table, before).await;
-                }
-                let unproven = table.constraints.iter_mut().skip(before);
-                unproven.for_each(|constraint| constraint.is_unproven = true);
-                Ok(())
-            }
-            AlterTableOperation::DropConstraint {
-                if_exists,
+            AlterTableAction::DropConstraint {
                 name,
-                drop_behavior,
+                if_exists,
+                cascade,
             } => {
-                let cascade = matches!(drop_behavior, Some(sqlparser::ast::DropBehavior::Cascade));
-                self.alter_drop_constraint(table, &fold(name), *if_exists, cascade)
+                self.alter_drop_constraint(table, &fold(name), *if_exists, *cascade)
                     .await
             }
-            AlterTableOperation::AlterColumn { column_name, op } => self.alter_column(table, column_name, op).await,
-            AlterTableOperation::OwnerTo { new_owner } => {
-                let owner = match new_owner {
-                    sqlparser::ast::Owner::Ident(role) => self.new_owner(&fold(role))?,
-                    _ => self.owner(),
-                };
-                if owner != table.owner {
-                    self.check_unlinked(table)?;
-                }
-                self.check_taker((table.owner, owner), table.schema)?;
-                for sequence in self.owned_sequences(table.id, None) {
-                    let mut sequence = Relation::clone(&sequence);
-                    acl::give(&mut sequence.owner, sequence.acl.as_mut(), owner);
-                    self.put_relation(&sequence)?;
-                }
-                acl::give(&mut table.owner, table.acl.as_mut(), owner);
-                Ok(())
+            AlterTableAction::RenameConstraint { old, new } => self.rename_constraint(table, &fold(old), &fold(new)),
+            AlterTableAction::ValidateConstraint(name) => self.alter_validate(table, &fold(name)).await,
+            AlterTableAction::RenameTo(name) => self.rename_relation(table, fold(name)),
+            AlterTableAction::SetSchema(schema) => self.move_to_schema(table, &fold(schema)),
+            AlterTableAction::OwnerTo(role) => self.alter_owner(table, self.new_owner_of(role)?),
+            AlterTableAction::SetParameters(parameters) => {
+                storage_parameters::check(holder_of(table, "SET")?, parameters)
             }
-            AlterTableOperation::ValidateConstraint { name } => {
-                let name = fold(name);
-                let at = table.constraints.iter().position(|constraint| constraint.name == name);
-                let at = at.ok_or_else(|| missing_constraint(&name, &table.name))?;
-                if matches!(
-                    table.constraints[at].kind,
-                    ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. }
-                ) {
-                    return Err(SqlError::new(
-                        SqlState::WRONG_OBJECT_TYPE,
-                        format!(
-                            "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
-                            table.name
-                        ),
-                    ));
-                }
-                self.prove(table, at).await
+            AlterTableAction::ResetParameters(parameters) => {
+                holder_of(table, "RESET")?;
+                storage_parameters::check_reset(parameters)
             }
-            other => Err(SqlError::unsupported(format!("ALTER TABLE {other}"))),
+            AlterTableAction::ClusterOn(index) => check_cluster_index(table, &fold(index)),
+            AlterTableAction::SetWithout => Ok(()),
+            AlterTableAction::Hierarchy(_) => Err(SqlError::unsupported(
+                "INHERIT or NO INHERIT together with other actions",
+            )),
+            AlterTableAction::Unsupported(action) => Err(SqlError::unsupported(format!("ALTER TABLE {action}"))),
         }
     }
 
-    async fn alter_add_column(&self, table: &mut Relation, definition: &sqlparser::ast::ColumnDef) -> SqlResult<()> {
+    fn rename_relation(&self, table: &mut Relation, name: String) -> SqlResult<()> {
+        self.check_in_schema(table.schema)?;
+        self.check_free(table.schema, &name, false)?;
+        table.name = name;
+        let schema = self.catalog().schemas.get(&table.schema);
+        self.rename_in_views(&Renaming::Relation {
+            id: table.id,
+            schema: schema.map_or("", |schema| &schema.name),
+            name: &table.name,
+        })
+    }
+
+    fn rename_constraint(&self, table: &mut Relation, old: &str, new: &str) -> SqlResult<()> {
+        if table.constraints.iter().any(|constraint| constraint.name == new) {
+            let message = format!("constraint \"{new}\" for relation \"{}\" already exists", table.name);
+            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+        }
+        let constraint = table.constraints.iter_mut().find(|constraint| constraint.name == old);
+        let constraint = constraint.ok_or_else(|| missing_constraint(old, &table.name))?;
+        new.clone_into(&mut constraint.name);
+        for index in table.indexes.iter_mut().filter(|index| index.name == old) {
+            self.check_free(table.schema, new, false)?;
+            new.clone_into(&mut index.name);
+        }
+        Ok(())
+    }
+
+    async fn alter_add_constraint(
+        &self,
+        table: &mut Relation,
+        constraint: &TableConstraint,
+        not_valid: bool,
+    ) -> SqlResult<()> {
+        if let Some(column) = closed_by(constraint) {
+            let name = fold(column);
+            let at = find_column(table, &name).ok_or_else(|| {
+                let message = format!("column \"{name}\" does not exist");
+                SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+            })?;
+            return self.alter_closed(table, at, true).await;
+        }
+        let before = table.constraints.len();
+        let added = self.add_constraints(table, vec![constraint.clone()]).await;
+        added.map_err(|error| match constraint {
+            // The columns of a primary key are made NOT NULL first.
+            TableConstraint::PrimaryKey(_) => {
+                let of = format!("of relation \"{}\"", table.name);
+                error.with_message(|message| message.replace("named in key", &of))
+            }
+            _ => error,
+        })?;
+        self.check_expressions(table)?;
+        if !not_valid {
+            return self.validate_added(table, before).await;
+        }
+        let unproven = table.constraints.iter_mut().skip(before);
+        unproven.for_each(|constraint| constraint.is_unproven = true);
+        Ok(())
+    }
+
+    fn alter_owner(&self, table: &mut Relation, owner: u32) -> SqlResult<()> {
+        if owner != table.owner {
+            self.check_unlinked(table)?;
+        }
+        self.check_taker((table.owner, owner), table.schema)?;
+        for sequence in self.owned_sequences(table.id, None) {
+            let mut sequence = Relation::clone(&sequence);
+            acl::give(&mut sequence.owner, sequence.acl.as_mut(), owner);
+            self.put_relation(&sequence)?;
+        }
+        acl::give(&mut table.owner, table.acl.as_mut(), owner);
+        Ok(())
+    }
+
+    async fn alter_validate(&self, table: &mut Relation, name: &str) -> SqlResult<()> {
+        let at = table.constraints.iter().position(|constraint| constraint.name == name);
+        let at = at.ok_or_else(|| missing_constraint(name, &table.name))?;
+        if matches!(
+            table.constraints[at].kind,
+            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. }
+        ) {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!(
+                    "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
+                    table.name
+                ),
+            ));
+        }
+        self.prove(table, at).await
+    }
+
+    async fn alter_add_column(&self, table: &mut Relation, definition: &ColumnDef) -> SqlResult<()> {
         let constraints = table.constraints.len();
         let attribute = table.columns.len() as u16;
         let mut pending = Vec::new();
@@ -435,77 +419,61 @@ impl Ddl<'_> {
         let what = format!("constraint {name} on {}", self.describe_relation(table));
         self.lose_index(table, index, &what, cascade).await
     }
+}
 
-    async fn alter_column(
-        &self,
-        table: &mut Relation,
-        name: &Ident,
-        operation: &AlterColumnOperation,
-    ) -> SqlResult<()> {
-        let (folded, at) = (fold(name), column_at(table, name)?);
-        if let AlterColumnOperation::SetDefault { value } = operation
-            && let Some(closed) = alter::closed(value)
-        {
-            return self.alter_closed(table, at, closed).await;
-        }
-        if let AlterColumnOperation::SetDefault { value } = operation
-            && let Some(change) = parse::identity::change_of(value)?
-        {
-            return self.alter_identity(table, at, change).await;
-        }
-        let column = &mut table.columns[at as usize];
-        match operation {
-            AlterColumnOperation::SetNotNull => {
-                column.not_null = true;
-                self.validate_not_null(table, at).await
-            }
-            AlterColumnOperation::DropNotNull => {
-                if column.identity.is_some() {
-                    return Err(SqlError::new(
-                        SqlState::SYNTAX_ERROR,
-                        format!(
-                            "column \"{folded}\" of relation \"{}\" is an identity column",
-                            table.name
-                        ),
-                    ));
-                }
-                check_not_in_key(table, at)?;
-                table.columns[at as usize].not_null = false;
-                Ok(())
-            }
-            AlterColumnOperation::SetDefault { value } if alter::is_storage(value) => Ok(()),
-            AlterColumnOperation::SetDefault { value } => {
-                refuse_default(column, &table.name, true)?;
-                column.default = Some(self.default_text(value));
-                self.check_expressions(table)
-            }
-            AlterColumnOperation::DropDefault => {
-                refuse_default(column, &table.name, false)?;
-                column.default = None;
-                Ok(())
-            }
-            // All of a statement are changed together.
-            AlterColumnOperation::SetDataType { .. } => Ok(()),
-            AlterColumnOperation::AddGenerated {
-                generated_as,
-                sequence_options,
-            } => {
-                let options = sequence_options.as_deref().unwrap_or_default();
-                self.add_identity(table, at, *generated_as, options).await
-            }
-        }
+/// 42809 if the statement names another kind of relation.
+fn check_class(relation: &Relation, class: RelationClass) -> SqlResult<()> {
+    let word = match class {
+        RelationClass::Table => return Ok(()),
+        RelationClass::View => "view",
+        RelationClass::MaterializedView => "materialized view",
+        RelationClass::Sequence => "sequence",
+    };
+    if relation.word() == word {
+        return Ok(());
     }
+    let message = format!("\"{}\" is not a {word}", relation.name);
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
+}
+
+/// The storage parameters that a relation has for `SET (…)` or `RESET (…)`.
+fn holder_of(relation: &Relation, action: &str) -> SqlResult<Holder> {
+    let kinds = match relation.kind {
+        RelationKind::Table | RelationKind::System => return Ok(Holder::table(relation.is_partitioned())),
+        RelationKind::View => return Err(SqlError::unsupported("changing options of a view")),
+        RelationKind::Sequence => "sequences",
+        RelationKind::Composite => "composite types",
+    };
+    let message = format!(
+        "ALTER action {action} cannot be performed on relation \"{}\"",
+        relation.name
+    );
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+        .detail(format!("This operation is not supported for {kinds}.")))
+}
+
+/// CLUSTER ON only picks the index for a later CLUSTER, which is not supported: the choice is checked and not stored.
+fn check_cluster_index(table: &Relation, name: &str) -> SqlResult<()> {
+    if table.indexes.iter().any(|index| index.name == name) {
+        return Ok(());
+    }
+    let message = format!("index \"{name}\" for table \"{}\" does not exist", table.name);
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
 }
 
 /// The lock on a table that operations need. Who changes its definition needs the table alone, also to add a foreign key, where
 /// PostgreSQL lets readers go on: whoever waits for ACCESS EXCLUSIVE is planned anew afterwards (PROTOCOL.md C8).
-fn lock_for(table: &Relation, operations: &[AlterTableOperation]) -> Mode {
+fn lock_for(table: &Relation, operations: &[AlterTableAction]) -> Mode {
     let mut mode = Mode::ShareUpdateExclusive;
     for operation in operations {
-        let AlterTableOperation::ValidateConstraint { name } = operation else {
-            return Mode::AccessExclusive;
+        let name = match operation {
+            AlterTableAction::ValidateConstraint(name) => fold(name),
+            AlterTableAction::SetParameters(_)
+            | AlterTableAction::ResetParameters(_)
+            | AlterTableAction::ClusterOn(_)
+            | AlterTableAction::SetWithout => continue,
+            _ => return Mode::AccessExclusive,
         };
-        let name = fold(name);
         let is_foreign = |constraint: &Constraint| {
             constraint.name == name && matches!(constraint.kind, ConstraintKind::Foreign { .. })
         };
@@ -530,24 +498,30 @@ enum Pass {
     Other,
 }
 
-fn pass(operation: &AlterTableOperation) -> Pass {
+fn pass(operation: &AlterTableAction) -> Pass {
     match operation {
-        AlterTableOperation::DropColumn { .. } | AlterTableOperation::DropConstraint { .. } => Pass::Drop,
-        AlterTableOperation::AddColumn { .. } => Pass::Column,
-        AlterTableOperation::AddConstraint { constraint, .. } => match constraint {
+        AlterTableAction::DropColumn { .. } | AlterTableAction::DropConstraint { .. } => Pass::Drop,
+        AlterTableAction::AddColumn { .. } => Pass::Column,
+        AlterTableAction::AddConstraint { constraint, .. } => match constraint {
             TableConstraint::PrimaryKey(_) | TableConstraint::Unique(_) => Pass::Key,
             _ => Pass::Constraint,
         },
-        AlterTableOperation::AlterColumn { op, .. } => match op {
-            AlterColumnOperation::DropNotNull | AlterColumnOperation::DropDefault => Pass::Drop,
-            AlterColumnOperation::SetDefault { value } => match parse::identity::change_of(value) {
-                Ok(Some(Change::DropIdentity { .. } | Change::DropExpression { .. })) => Pass::Drop,
-                Ok(Some(Change::Set { .. })) => Pass::Other,
-                _ => Pass::Constraint,
-            },
-            AlterColumnOperation::SetDataType { .. } => Pass::Type,
-            AlterColumnOperation::SetNotNull => Pass::NotNull,
-            AlterColumnOperation::AddGenerated { .. } => Pass::Constraint,
+        AlterTableAction::AlterColumn { change, .. } => match change {
+            ColumnChange::DropNotNull
+            | ColumnChange::DropDefault
+            | ColumnChange::Identity(IdentityChange::DropIdentity { .. } | IdentityChange::DropExpression { .. }) => {
+                Pass::Drop
+            }
+            ColumnChange::SetType { .. } => Pass::Type,
+            ColumnChange::SetNotNull => Pass::NotNull,
+            ColumnChange::SetDefault(_)
+            | ColumnChange::AddIdentity(..)
+            | ColumnChange::SetStatistics(_)
+            | ColumnChange::SetStorage(_)
+            | ColumnChange::SetCompression(_)
+            | ColumnChange::SetOptions(_)
+            | ColumnChange::ResetOptions(_) => Pass::Constraint,
+            ColumnChange::Identity(IdentityChange::Set { .. }) => Pass::Other,
         },
         _ => Pass::Other,
     }

@@ -8,20 +8,20 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{AlterColumnOperation, AlterTableOperation};
 use txn::RowWrite;
 
 use super::Ddl;
 use super::alter_table::column_at;
-use super::create_table::check_comparable;
+use super::constraint::check_comparable;
 use super::dependents::is_of;
 use super::identity::check_identity_type;
 use super::known_paths::forget_column;
 use crate::bind::Purpose;
 use crate::catalog::{Column, ConstraintKind, Index, IndexKey, IndexSource, Relation, RelationKind};
 use crate::modify::program::{RowProgram, row_program};
+use crate::parse::ddl::{AlterTableAction, ColumnChange, SequenceOptions};
 use crate::types::{self, oid};
-use crate::{SqlError, SqlResult, SqlState, Type, domain};
+use crate::{SqlError, SqlResult, SqlState, Type, domain, stored};
 
 /// What a column is to be.
 pub(super) struct NewType {
@@ -42,18 +42,24 @@ impl NewType {
 
 impl Ddl<'_> {
     /// The new types that the operations of an ALTER TABLE name.
-    pub(super) fn new_types(&self, table: &Relation, operations: &[&AlterTableOperation]) -> SqlResult<Vec<NewType>> {
+    pub(super) fn new_types(&self, table: &Relation, operations: &[&AlterTableAction]) -> SqlResult<Vec<NewType>> {
         let mut changes: Vec<NewType> = Vec::new();
         for operation in operations {
-            let AlterTableOperation::AlterColumn {
-                column_name,
-                op: AlterColumnOperation::SetDataType { data_type, using, .. },
+            let AlterTableAction::AlterColumn {
+                name,
+                change:
+                    ColumnChange::SetType {
+                        data_type,
+                        collation,
+                        using,
+                    },
             } = operation
             else {
                 continue;
             };
             self.check_inherited(table, operation)?;
-            let at = column_at(table, column_name)?;
+            let at = column_at(table, name)?;
+            collation.iter().try_for_each(stored::check_collation)?;
             if changes.iter().any(|change| change.at == at) {
                 let name = &table.columns[usize::from(at)].name;
                 let message = format!("cannot alter type of column \"{name}\" twice");
@@ -248,7 +254,8 @@ impl Ddl<'_> {
             .filter(|change| table.columns[usize::from(change.at)].identity.is_some())
         {
             for sequence in self.owned_sequences(table.id, Some(change.at)) {
-                self.change_sequence(&sequence, Some(change.ty), &[], None).await?;
+                self.change_sequence(&sequence, Some(change.ty), &SequenceOptions::default())
+                    .await?;
             }
         }
         let is_new = |change: &&NewType| !change.keeps_values(&old.columns[usize::from(change.at)]);

@@ -1,63 +1,56 @@
 //! COMMENT ON.
 
-use sqlparser::ast::{CommentObject, ObjectName, ObjectNamePart};
+use sqlparser::ast::{ObjectName, ObjectNamePart};
 
 use super::Ddl;
-use super::names::parts;
+use super::create_type::not_a_domain;
+use super::names::{fold, parts};
 use crate::catalog::registry::Object;
-use crate::catalog::{Relation, RelationKind, UserType};
-use crate::parse::alter;
-use crate::statement::Tag;
+use crate::catalog::{Relation, RelationKind, UserType, UserTypeKind};
+use crate::parse::ddl::{Comment, CommentTarget};
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
-    pub(super) async fn comment(
-        &self,
-        kind: CommentObject,
-        name: &ObjectName,
-        comment: Option<String>,
-    ) -> SqlResult<Tag> {
+    pub(super) fn comment(&self, statement: &Comment) -> SqlResult<()> {
         // COMMENT … IS '' removes the comment, as IS NULL does.
-        let comment = comment.filter(|text| !text.is_empty());
-        match kind {
-            CommentObject::Table if alter::constraint_of(name).is_some() => self.comment_constraint(name, comment)?,
-            CommentObject::Table => self.comment_relation(name, RelationKind::Table, "table", comment)?,
-            CommentObject::View => self.comment_relation(name, RelationKind::View, "view", comment)?,
-            CommentObject::Sequence => self.comment_relation(name, RelationKind::Sequence, "sequence", comment)?,
-            CommentObject::Column => self.comment_column(name, comment)?,
-            CommentObject::Index => self.comment_index(name, comment)?,
-            CommentObject::Schema => {
-                let name = parts(name)?.pop().unwrap_or_default();
-                let database = self.catalog().session_database(&*self.context.session);
-                let mut schema = self.catalog().schema(database, &name).cloned().ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::INVALID_SCHEMA_NAME,
-                        format!("schema \"{name}\" does not exist"),
-                    )
-                })?;
-                self.check_owned(schema.owner, "schema", &name)?;
-                schema.comment = comment;
-                self.put(Object::Schema(schema))?;
+        let comment = statement.text.clone().filter(|text| !text.is_empty());
+        match &statement.target {
+            CommentTarget::Table(name) => self.comment_relation(name, RelationKind::Table, "table", comment),
+            CommentTarget::View(name) => self.comment_relation(name, RelationKind::View, "view", comment),
+            CommentTarget::MaterializedView(name) => {
+                self.comment_relation(name, RelationKind::Table, "materialized view", comment)
             }
-            CommentObject::Database => {
-                let name = parts(name)?.pop().unwrap_or_default();
-                let mut database = self.catalog().database(&name).cloned().ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::INVALID_CATALOG_NAME,
-                        format!("database \"{name}\" does not exist"),
-                    )
-                })?;
-                self.check_owned(database.owner, "database", &name)?;
+            CommentTarget::Sequence(name) => self.comment_relation(name, RelationKind::Sequence, "sequence", comment),
+            CommentTarget::Index(name) => self.comment_index(name, comment),
+            CommentTarget::Column(name) => self.comment_column(name, comment),
+            CommentTarget::Constraint { name, table } => self.comment_constraint(&fold(name), table, comment),
+            CommentTarget::Type(name) => self.comment_type(self.commented_type(name)?, comment),
+            CommentTarget::Domain(name) => match self.commented_type(name)? {
+                user if matches!(user.kind, UserTypeKind::Domain(_)) => self.comment_type(user, comment),
+                user => Err(not_a_domain(&format!("\"{}\"", user.name))),
+            },
+            CommentTarget::Function(function) => self.comment_function(function, comment),
+            CommentTarget::Schema(name) => self.comment_schema(&fold(name), comment),
+            CommentTarget::Database(name) => {
+                let mut database = self.database_named(name)?.clone();
+                self.check_owned(database.owner, "database", &database.name)?;
                 database.comment = comment;
-                self.put(Object::Database(database))?;
+                self.put(Object::Database(database))
             }
-            CommentObject::MaterializedView => {
-                self.comment_relation(name, RelationKind::Table, "materialized view", comment)?;
-            }
-            CommentObject::Type | CommentObject::Domain => self.comment_type(name, comment)?,
-            other => return Err(SqlError::unsupported(format!("COMMENT ON {other}"))),
         }
-        Ok(Tag::Text("COMMENT"))
+    }
+
+    fn comment_schema(&self, name: &str, comment: Option<String>) -> SqlResult<()> {
+        let database = self.catalog().session_database(&*self.context.session);
+        let mut schema = self.catalog().schema(database, name).cloned().ok_or_else(|| {
+            SqlError::new(
+                SqlState::INVALID_SCHEMA_NAME,
+                format!("schema \"{name}\" does not exist"),
+            )
+        })?;
+        self.check_owned(schema.owner, "schema", name)?;
+        schema.comment = comment;
+        self.put(Object::Schema(schema))
     }
 
     fn comment_relation(
@@ -79,15 +72,18 @@ impl Ddl<'_> {
         self.put_remark(&relation)
     }
 
-    fn comment_type(&self, name: &ObjectName, comment: Option<String>) -> SqlResult<()> {
+    fn commented_type(&self, name: &ObjectName) -> SqlResult<UserType> {
         let (schema, name) = self.split(name)?;
         let found = self
             .catalog()
             .user_type(&*self.context.session, schema.as_deref(), &name);
-        let mut user = found
+        found
             .map(|found| UserType::clone(found))
-            .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")))?;
-        self.check_owned(user.owner, "type", &name)?;
+            .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")))
+    }
+
+    fn comment_type(&self, mut user: UserType, comment: Option<String>) -> SqlResult<()> {
+        self.check_owned(user.owner, "type", &user.name)?;
         user.comment = comment;
         self.put(Object::Type(user))
     }
@@ -115,12 +111,8 @@ impl Ddl<'_> {
         self.put_remark(&relation)
     }
 
-    fn comment_constraint(&self, name: &ObjectName, comment: Option<String>) -> SqlResult<()> {
-        let Some((constraint, table)) = alter::constraint_of(name) else {
-            return Ok(());
-        };
-        let constraint = super::fold(&constraint);
-        let mut relation = Relation::clone(self.find(&table)?);
+    fn comment_constraint(&self, constraint: &str, table: &ObjectName, comment: Option<String>) -> SqlResult<()> {
+        let mut relation = Relation::clone(self.find(table)?);
         self.check_owner(&relation)?;
         let table_name = relation.name.clone();
         let found = relation.constraints.iter_mut().find(|known| known.name == constraint);

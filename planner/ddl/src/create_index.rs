@@ -1,15 +1,16 @@
 //! CREATE INDEX: keys over columns and expressions, filled from the rows that exist.
 
-use sqlparser::ast::{AlterIndexOperation, CreateIndex, Expr, IndexType, ObjectName, OrderBySort};
+use sqlparser::ast::{Expr, ObjectName};
 use txn::Mode;
 
 use super::Ddl;
-use super::names::fold;
+use super::names::{fold, parts};
+use super::storage_parameters::{self, Holder};
 use crate::bind::Purpose;
 use crate::catalog::{Index, IndexKey, IndexSource, Relation};
 pub(crate) use crate::catalog::{distinct_label, expression_label};
 use crate::modify::deferred::check_unused;
-use crate::statement::Tag;
+use crate::parse::ddl::{CreateIndex, IndexElement, RenameIndex};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -18,24 +19,56 @@ const KEYS_MAX: usize = 32;
 /// The lock on a table that gets an index. PostgreSQL's is SHARE, which two may have: but both would give the table a definition.
 const INDEXED: Mode = Mode::ShareRowExclusive;
 
+/// The stems of PostgreSQL's operator classes for btree and hash (`text_ops`) that order a type as its default class does. The
+/// pattern classes compare bytes, as every collation here does.
+const OPERATOR_CLASSES: &[&str] = &[
+    "array",
+    "bit",
+    "bool",
+    "bpchar",
+    "bpchar_pattern",
+    "bytea",
+    "char",
+    "date",
+    "enum",
+    "float4",
+    "float8",
+    "int2",
+    "int4",
+    "int8",
+    "interval",
+    "jsonb",
+    "name",
+    "numeric",
+    "oid",
+    "oidvector",
+    "record",
+    "text",
+    "text_pattern",
+    "time",
+    "timestamp",
+    "timestamptz",
+    "timetz",
+    "uuid",
+    "varbit",
+    "varchar",
+    "varchar_pattern",
+];
+
 impl Ddl<'_> {
-    pub(super) async fn create_index(&self, create: &CreateIndex) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE INDEX");
-        let table = self.find_table(&create.table_name)?.clone();
+    pub(super) async fn create_index(&self, create: &CreateIndex) -> SqlResult<()> {
+        let table = self.find_table(&create.table)?.clone();
         self.check_owner(&table)?;
         self.check_in_schema(table.schema)?;
-        match &create.using {
-            None | Some(IndexType::BTree) => {}
+        let method = create.method.as_ref().map_or_else(|| "btree".to_owned(), fold);
+        let holder = match method.as_str() {
+            "btree" => Holder::BtreeIndex,
             // An equality-only index is served by the ordered one.
-            Some(IndexType::Hash) => {}
-            Some(other) => {
-                return Err(SqlError::unsupported(format!(
-                    "access method \"{}\"",
-                    other.to_string().to_lowercase()
-                )));
-            }
-        }
-        if create.columns.len() > KEYS_MAX {
+            "hash" => Holder::HashIndex,
+            other => return Err(SqlError::unsupported(format!("access method \"{other}\""))),
+        };
+        storage_parameters::check(holder, &create.parameters)?;
+        if create.elements.len() > KEYS_MAX {
             return Err(SqlError::new(
                 SqlState::TOO_MANY_COLUMNS,
                 format!("cannot use more than {KEYS_MAX} columns in an index"),
@@ -47,7 +80,7 @@ impl Ddl<'_> {
             unique: create.unique,
             primary: false,
             deferrable: false,
-            nulls_not_distinct: create.nulls_distinct == Some(false),
+            nulls_not_distinct: create.nulls_not_distinct,
             keys: Vec::new(),
             include: Vec::new(),
             predicate: None,
@@ -55,8 +88,11 @@ impl Ddl<'_> {
             origin: Default::default(),
         };
         let mut labels = Vec::new();
-        for column in &create.columns {
-            let (key, label) = self.index_key(&table, column)?;
+        for element in &create.elements {
+            let (key, label) = self.index_key(&table, element)?;
+            if let Some(class) = &element.operator_class {
+                check_operator_class(class, &method)?;
+            }
             index.keys.push(key);
             labels.push(distinct_label(&labels, label));
         }
@@ -75,11 +111,11 @@ impl Ddl<'_> {
             index.predicate = Some(text);
         }
         index.name = match &create.name {
-            Some(name) => self.split(name)?.1,
+            Some(name) => fold(name),
             None => self.choose_name(table.schema, &table.name, &labels.join("_"), "idx", &[]),
         };
         if !self.check_free(table.schema, &index.name, create.if_not_exists)? {
-            return Ok(TAG);
+            return Ok(());
         }
         if create.concurrently {
             let message = format!(
@@ -97,7 +133,7 @@ impl Ddl<'_> {
         self.fill_index(&changed, &index).await?;
         self.put_relation(&changed)?;
         self.index_partitions(&changed, &index).await?;
-        Ok(TAG)
+        Ok(())
     }
 
     /// Gives the partitions of a table its new index.
@@ -126,11 +162,8 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    fn index_key(&self, table: &Relation, column: &sqlparser::ast::IndexColumn) -> SqlResult<(IndexKey, String)> {
-        let options = &column.column.options;
-        let descending = matches!(options.sort, Some(OrderBySort::Desc));
-        let nulls_first = options.nulls_first.unwrap_or(descending);
-        let (source, ty, label) = match &column.column.expr {
+    fn index_key(&self, table: &Relation, element: &IndexElement) -> SqlResult<(IndexKey, String)> {
+        let (source, ty, label) = match &element.expr {
             Expr::Identifier(ident) => {
                 let name = fold(ident);
                 let (at, column) = table
@@ -166,23 +199,26 @@ impl Ddl<'_> {
             IndexKey {
                 source,
                 ty,
-                descending,
-                nulls_first,
+                descending: element.descending,
+                nulls_first: element.nulls_first,
             },
             label,
         ))
     }
 
-    pub(super) async fn alter_index(&self, name: &ObjectName, operation: &AlterIndexOperation) -> SqlResult<Tag> {
-        let AlterIndexOperation::RenameIndex { index_name } = operation;
-        let (schema, old) = self.split(name)?;
-        let (table, index) = self
-            .catalog()
-            .index(&*self.context.session, schema.as_deref(), &old)
-            .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{old}\" does not exist")))?;
+    pub(super) fn rename_index(&self, rename: &RenameIndex) -> SqlResult<()> {
+        let (schema, old) = self.split(&rename.name)?;
+        let Some((table, index)) = self.catalog().index(&*self.context.session, schema.as_deref(), &old) else {
+            let message = format!("relation \"{old}\" does not exist");
+            if !rename.if_exists {
+                return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
+            }
+            self.notice(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
+            return Ok(());
+        };
         self.check_owned(table.owner, "index", &old)?;
         self.check_in_schema(table.schema)?;
-        let new = self.split(index_name)?.1;
+        let new = fold(&rename.new_name);
         self.check_free(table.schema, &new, false)?;
         let mut changed = Relation::clone(table);
         for candidate in changed.indexes.iter_mut().filter(|candidate| candidate.id == index.id) {
@@ -196,8 +232,19 @@ impl Ddl<'_> {
             constraint.name.clone_from(&new);
         }
         self.put_remark(&changed)?;
-        Ok(Tag::Text("ALTER INDEX"))
+        Ok(())
     }
+}
+
+/// 42704 for an operator class that is not one of [`OPERATOR_CLASSES`].
+fn check_operator_class(class: &ObjectName, method: &str) -> SqlResult<()> {
+    let name = parts(class)?.join(".");
+    let stem = name.strip_prefix("pg_catalog.").unwrap_or(&name).strip_suffix("_ops");
+    if stem.is_some_and(|stem| OPERATOR_CLASSES.contains(&stem)) {
+        return Ok(());
+    }
+    let message = format!("operator class \"{name}\" does not exist for access method \"{method}\"");
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
 }
 
 fn missing_column(name: &str) -> SqlError {

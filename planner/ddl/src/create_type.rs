@@ -1,9 +1,6 @@
 //! CREATE TYPE, CREATE DOMAIN, ALTER TYPE, and their DROP: composite types, enums, domains.
 
-use sqlparser::ast::{
-    AlterType, AlterTypeAddValuePosition, AlterTypeOperation, CreateDomain, Ident, ObjectName, TableConstraint,
-    UserDefinedTypeCompositeAttributeDef, UserDefinedTypeRepresentation,
-};
+use sqlparser::ast::ObjectName;
 
 use super::Ddl;
 use super::dependents::Dependent;
@@ -14,8 +11,7 @@ use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
 use crate::catalog::{
     Column, CompiledCheck, Domain, DomainCheck, Relation, RelationKind, Schema, UserType, UserTypeKind,
 };
-use crate::parse::statements;
-use crate::statement::Tag;
+use crate::parse::ddl::{AlterType, Attribute, CreateDomain, CreateType, LabelPosition, TypeChange, TypeDefinition};
 use crate::types::{self, oid, user};
 use crate::{SqlError, SqlResult, SqlState, domain, stored};
 
@@ -23,35 +19,17 @@ use crate::{SqlError, SqlResult, SqlState, domain, stored};
 const LABEL_BYTES_MAX: usize = 63;
 
 impl Ddl<'_> {
-    pub(super) async fn create_type(
-        &self,
-        name: &ObjectName,
-        representation: Option<&UserDefinedTypeRepresentation>,
-    ) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE TYPE");
-        let (schema, type_name) = self.target(name)?;
-        let what = match representation {
-            Some(UserDefinedTypeRepresentation::Composite { .. } | UserDefinedTypeRepresentation::Enum { .. }) => "",
-            Some(UserDefinedTypeRepresentation::Range { .. }) => "a range type",
-            Some(UserDefinedTypeRepresentation::SqlDefinition { .. }) => "a base type",
-            None => "a shell type",
-        };
-        if !what.is_empty() {
-            return Err(SqlError::unsupported(what).hint("Composite types, enums and domains are supported."));
-        }
-        self.check_type_free(schema.id, &type_name)?;
-        match representation {
-            Some(UserDefinedTypeRepresentation::Composite { attributes }) => {
-                self.create_composite(schema, type_name, attributes).await?;
-            }
-            Some(UserDefinedTypeRepresentation::Enum { labels }) => {
+    pub(super) async fn create_type(&self, create: &CreateType) -> SqlResult<()> {
+        let (schema, name) = self.target(&create.name)?;
+        self.check_type_free(schema.id, &name)?;
+        match &create.definition {
+            TypeDefinition::Composite(attributes) => self.create_composite(schema, name, attributes).await,
+            TypeDefinition::Enum(labels) => {
                 let labels = self.labels(labels)?;
-                self.put_type(schema, type_name, user::ENUM, UserTypeKind::Enum { labels })
-                    .await?;
+                self.put_type(schema, name, user::ENUM, UserTypeKind::Enum { labels })
+                    .await
             }
-            _ => {}
         }
-        Ok(TAG)
     }
 
     /// 42710 if a type of this name exists: every relation has a row type of its name.
@@ -67,12 +45,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn create_composite(
-        &self,
-        schema: &Schema,
-        name: String,
-        attributes: &[UserDefinedTypeCompositeAttributeDef],
-    ) -> SqlResult<()> {
+    async fn create_composite(&self, schema: &Schema, name: String, attributes: &[Attribute]) -> SqlResult<()> {
         let mut relation = self.new_relation(schema, name, RelationKind::Composite).await?;
         for attribute in attributes {
             let attribute_name = fold(&attribute.name);
@@ -86,6 +59,7 @@ impl Ddl<'_> {
                     format!("column \"{attribute_name}\" has pseudo-type {}", types::format_type(ty)),
                 ));
             }
+            attribute.collation.iter().try_for_each(stored::check_collation)?;
             relation.columns.push(Column {
                 domain: self.domain_of(&attribute.data_type),
                 ..Column::new(attribute_name, ty)
@@ -105,11 +79,11 @@ impl Ddl<'_> {
         }))
     }
 
-    fn labels(&self, idents: &[Ident]) -> SqlResult<Vec<(u32, String)>> {
-        let mut labels: Vec<(u32, String)> = Vec::with_capacity(idents.len());
-        for ident in idents {
-            check_label(&ident.value)?;
-            if labels.iter().any(|(_, label)| *label == ident.value) {
+    fn labels(&self, written: &[String]) -> SqlResult<Vec<(u32, String)>> {
+        let mut labels: Vec<(u32, String)> = Vec::with_capacity(written.len());
+        for new in written {
+            check_label(new)?;
+            if labels.iter().any(|(_, label)| label == new) {
                 return Err(SqlError::new(
                     SqlState::UNIQUE_VIOLATION,
                     "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"",
@@ -119,12 +93,12 @@ impl Ddl<'_> {
                 .ok()
                 .and_then(|count| count.checked_mul(LABEL_GAP)?.checked_add(LABEL_BASE))
                 .ok_or_else(too_many_labels)?;
-            labels.push((number, ident.value.clone()));
+            labels.push((number, new.clone()));
         }
         Ok(labels)
     }
 
-    pub(super) async fn create_domain(&self, create: &CreateDomain) -> SqlResult<Tag> {
+    pub(super) async fn create_domain(&self, create: &CreateDomain) -> SqlResult<()> {
         let (schema, name) = self.target(&create.name)?;
         self.check_type_free(schema.id, &name)?;
         let base = self.column_type(&create.data_type)?;
@@ -136,25 +110,19 @@ impl Ddl<'_> {
                 format!("\"{}\" is not a valid base type for a domain", types::format_type(base)),
             ));
         }
+        create.collation.iter().try_for_each(stored::check_collation)?;
         let mut domain = Domain {
             base,
             parent: self.domain_of(&create.data_type),
             default: create.default.as_ref().map(|default| self.default_text(default)),
-            not_null: false,
+            not_null: create.not_null,
             checks: Vec::new(),
         };
         if let Some(default) = &domain.default {
             let column = Column::new(name.clone(), base);
             stored::default(self.catalog(), &*self.context.session, default, &column)?;
         }
-        for constraint in &create.constraints {
-            let TableConstraint::Check(check) = constraint else {
-                return Err(SqlError::unsupported(format!("domain constraint {constraint}")));
-            };
-            if statements::is_domain_not_null(&check.expr) {
-                domain.not_null = true;
-                continue;
-            }
+        for check in &create.checks {
             let value = domain::value_row(base);
             let expression = self.text_over(&value, &check.expr);
             self.expression_over(&value, &expression, Purpose::Check)?;
@@ -183,90 +151,93 @@ impl Ddl<'_> {
         domain.checks.sort_by(|a, b| a.name.cmp(&b.name));
         self.put_type(schema, name, user::DOMAIN, UserTypeKind::Domain(domain))
             .await?;
-        Ok(Tag::Text("CREATE DOMAIN"))
+        Ok(())
     }
 
-    pub(super) fn alter_user_type(&self, alter: &AlterType) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("ALTER TYPE");
-        if let Some((role, name)) = crate::parse::alter::type_owner(&alter.name) {
-            return self.alter_type_owner(&name, &fold(&role));
-        }
+    pub(super) fn alter_user_type(&self, alter: &AlterType) -> SqlResult<()> {
         let (schema, name) = self.split(&alter.name)?;
         let session = &*self.context.session;
         let Some(found) = self.catalog().user_type(session, schema.as_deref(), &name) else {
-            let relation = self.catalog().relation(session, schema.as_deref(), &name);
-            return match (relation, &alter.operation) {
-                (Some(relation), AlterTypeOperation::Rename(rename)) if relation.kind == RelationKind::Composite => {
-                    self.check_owner(relation)?;
-                    let new = fold(&rename.new_name);
-                    self.check_type_free(relation.schema, &new)?;
-                    self.rename_type(relation.schema, &relation.name, &new)?;
-                    self.put_relation(&Relation {
-                        name: new,
-                        ..Relation::clone(relation)
-                    })?;
-                    Ok(TAG)
-                }
-                (Some(relation), _) if relation.kind == RelationKind::Composite => Err(not_an_enum(&name)),
-                (Some(relation), _) => Err(SqlError::new(
-                    SqlState::WRONG_OBJECT_TYPE,
-                    format!("\"{}\" is not a composite type", relation.name),
-                )),
-                (None, _) => Err(missing_type(&alter.name)),
+            return match self.catalog().relation(session, schema.as_deref(), &name) {
+                Some(_) if alter.is_domain => Err(not_a_domain(&name)),
+                Some(relation) => self.alter_composite(relation, &alter.change),
+                None => Err(missing_type(&alter.name)),
             };
         };
         self.check_owned(found.owner, "type", &found.name)?;
+        if alter.is_domain && !user::is_domain(found.id) {
+            return Err(not_a_domain(&name));
+        }
         let mut changed = UserType::clone(found);
-        match &alter.operation {
-            AlterTypeOperation::Rename(rename) => {
-                let new = fold(&rename.new_name);
+        match (&alter.change, &mut changed.kind) {
+            (TypeChange::RenameTo(new), _) => {
+                let new = fold(new);
                 self.check_type_free(changed.schema, &new)?;
                 self.rename_type(changed.schema, &changed.name, &new)?;
                 changed.name = new;
             }
-            AlterTypeOperation::AddValue(add) => {
-                let UserTypeKind::Enum { labels } = &mut changed.kind else {
-                    return Err(not_an_enum(&name));
-                };
-                check_label(&add.value.value)?;
-                if labels.iter().any(|(_, label)| *label == add.value.value) {
-                    let message = format!("enum label \"{}\" already exists", add.value.value);
-                    if !add.if_not_exists {
+            (TypeChange::OwnerTo(role), _) => {
+                changed.owner = self.new_owner_of(role)?;
+                self.check_taker((found.owner, changed.owner), found.schema)?;
+            }
+            (TypeChange::AddValue { .. } | TypeChange::RenameValue { .. }, UserTypeKind::Domain(_)) => {
+                return Err(not_an_enum(&name));
+            }
+            (
+                TypeChange::AddValue {
+                    label,
+                    if_not_exists,
+                    position,
+                },
+                UserTypeKind::Enum { labels },
+            ) => {
+                check_label(label)?;
+                if labels.iter().any(|(_, known)| known == label) {
+                    let message = format!("enum label \"{label}\" already exists");
+                    if !if_not_exists {
                         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
                     }
                     self.notice(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping"));
-                    return Ok(TAG);
+                    return Ok(());
                 }
-                add_label(labels, &add.value.value, add.position.as_ref())?;
+                add_label(labels, label, position)?;
             }
-            AlterTypeOperation::RenameValue(rename) => {
-                let UserTypeKind::Enum { labels } = &mut changed.kind else {
-                    return Err(not_an_enum(&name));
-                };
-                let (from, to) = (&rename.from.value, &rename.to.value);
-                check_label(to)?;
-                if labels.iter().all(|(_, label)| label != from) {
-                    return Err(SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!("\"{from}\" is not an existing enum label"),
-                    ));
+            (TypeChange::RenameValue { old, new }, UserTypeKind::Enum { labels }) => {
+                check_label(new)?;
+                let at = find_label(labels, old)?;
+                if labels.iter().any(|(_, known)| known == new) {
+                    let message = format!("enum label \"{new}\" already exists");
+                    return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
                 }
-                if labels.iter().any(|(_, label)| label == to) {
-                    return Err(SqlError::new(
-                        SqlState::DUPLICATE_OBJECT,
-                        format!("enum label \"{to}\" already exists"),
-                    ));
-                }
-                labels
-                    .iter_mut()
-                    .filter(|(_, label)| label == from)
-                    .for_each(|(_, label)| label.clone_from(to));
-                self.rename_label(&changed, from)?;
+                labels[at].1.clone_from(new);
+                self.rename_label(&changed, old)?;
             }
         }
-        let is_domain = matches!(changed.kind, UserTypeKind::Domain(_));
-        self.put(Object::Type(changed))?;
-        Ok(if is_domain { Tag::Text("ALTER DOMAIN") } else { TAG })
+        self.put(Object::Type(changed))
+    }
+
+    /// ALTER TYPE of a composite type, which is stored as a relation.
+    fn alter_composite(&self, relation: &Relation, change: &TypeChange) -> SqlResult<()> {
+        if relation.kind != RelationKind::Composite {
+            let message = format!("\"{}\" is not a composite type", relation.name);
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
+        let mut changed = relation.clone();
+        match change {
+            TypeChange::RenameTo(new) => {
+                self.check_owner(relation)?;
+                changed.name = fold(new);
+                self.check_type_free(relation.schema, &changed.name)?;
+                self.rename_type(relation.schema, &relation.name, &changed.name)?;
+            }
+            TypeChange::OwnerTo(role) => {
+                self.check_owner(relation)?;
+                changed.owner = self.new_owner_of(role)?;
+                self.check_taker((relation.owner, changed.owner), relation.schema)?;
+            }
+            TypeChange::AddValue { .. } | TypeChange::RenameValue { .. } => return Err(not_an_enum(&relation.name)),
+        }
+        self.put_relation(&changed)
     }
 
     /// DROP TYPE and DROP DOMAIN: `word` is the one that was written.
@@ -332,22 +303,11 @@ impl Ddl<'_> {
 }
 
 /// Puts a label at its place, with a number between those of its neighbours.
-fn add_label(labels: &mut Vec<(u32, String)>, value: &str, place: Option<&AlterTypeAddValuePosition>) -> SqlResult<()> {
-    let find = |neighbour: &Ident| {
-        labels
-            .iter()
-            .position(|(_, label)| *label == neighbour.value)
-            .ok_or_else(|| {
-                SqlError::new(
-                    SqlState::INVALID_PARAMETER_VALUE,
-                    format!("\"{}\" is not an existing enum label", neighbour.value),
-                )
-            })
-    };
+fn add_label(labels: &mut Vec<(u32, String)>, value: &str, place: &LabelPosition) -> SqlResult<()> {
     let at = match place {
-        None => labels.len(),
-        Some(AlterTypeAddValuePosition::Before(neighbour)) => find(neighbour)?,
-        Some(AlterTypeAddValuePosition::After(neighbour)) => find(neighbour)? + 1,
+        LabelPosition::Last => labels.len(),
+        LabelPosition::Before(neighbour) => find_label(labels, neighbour)?,
+        LabelPosition::After(neighbour) => find_label(labels, neighbour)? + 1,
     };
     let before = at.checked_sub(1).map(|at| labels[at].0);
     let after = labels.get(at).map(|(after, _)| *after);
@@ -362,6 +322,13 @@ fn add_label(labels: &mut Vec<(u32, String)>, value: &str, place: Option<&AlterT
     }
     labels.insert(at, (number, value.to_owned()));
     Ok(())
+}
+
+fn find_label(labels: &[(u32, String)], wanted: &str) -> SqlResult<usize> {
+    labels.iter().position(|(_, label)| label == wanted).ok_or_else(|| {
+        let message = format!("\"{wanted}\" is not an existing enum label");
+        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+    })
 }
 
 fn check_label(label: &str) -> SqlResult<()> {
@@ -379,6 +346,10 @@ fn too_many_labels() -> SqlError {
         SqlState::PROGRAM_LIMIT_EXCEEDED,
         "an enum has no room for another label here",
     )
+}
+
+pub(super) fn not_a_domain(name: &str) -> SqlError {
+    SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} is not a domain"))
 }
 
 fn not_an_enum(name: &str) -> SqlError {

@@ -2,16 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use sqlparser::ast::{ObjectName, SchemaName, Tag as DatabaseOption};
+use sqlparser::ast::Ident;
 use storage::Datum;
 use txn::ShardSet;
 
 use super::Ddl;
-use super::names::{fold, parts, position};
+use super::names::{fold, ident_position};
 use crate::catalog::registry::Object;
 use crate::catalog::{Acl, Database, RelationKind, Schema, acl};
-use crate::parse::database::DEFAULT;
-use crate::statement::Tag;
+use crate::parse::ddl::{AlterDatabase, CreateDatabase, CreateSchema, DatabaseChange, DatabaseOption};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// How long DROP DATABASE waits for sessions to leave, as in PostgreSQL.
@@ -43,9 +42,9 @@ struct Wishes {
 }
 
 impl Ddl<'_> {
-    pub(super) async fn create_database(&self, name: &ObjectName, options: &[DatabaseOption]) -> SqlResult<Tag> {
-        let name = parts(name)?.pop().unwrap_or_default();
-        let wishes = self.wishes(options, true)?;
+    pub(super) async fn create_database(&self, create: &CreateDatabase) -> SqlResult<()> {
+        let name = fold(&create.name);
+        let wishes = self.wishes(&create.options, true)?;
         if self.catalog().database(&name).is_some() {
             let message = format!("database \"{name}\" already exists");
             return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message));
@@ -72,12 +71,20 @@ impl Ddl<'_> {
         };
         self.put(Object::Database(database))?;
         self.put(Object::Schema(public))?;
-        Ok(Tag::Text("CREATE DATABASE"))
+        Ok(())
+    }
+
+    pub(super) async fn alter_database(&self, alter: &AlterDatabase) -> SqlResult<()> {
+        match &alter.change {
+            DatabaseChange::Options(options) => self.alter_database_options(&alter.name, options).await,
+            DatabaseChange::OwnerTo(role) => self.alter_database_owner(self.database_named(&alter.name)?, role),
+            DatabaseChange::Setting(change) => self.alter_database_setting(&alter.name, change),
+        }
     }
 
     /// ALTER DATABASE … WITH options. A table says by its id in which shards it lies, so only a database without tables can
     /// change that. One that is being created meanwhile stays where it was begun.
-    pub(super) async fn alter_database(&self, name: &ObjectName, options: &[DatabaseOption]) -> SqlResult<Tag> {
+    async fn alter_database_options(&self, name: &Ident, options: &[DatabaseOption]) -> SqlResult<()> {
         let mut database = self.database_named(name)?.clone();
         if !self.has_role(database.owner) {
             return Err(acl::not_owner("database", &database.name));
@@ -86,12 +93,12 @@ impl Ddl<'_> {
             && replicas != database.replicas
         {
             self.check_without_tables(&database)
-                .map_err(|error| error.at(options.first().and_then(|option| position(&option.key))))?;
+                .map_err(|error| error.at(options.first().and_then(|option| ident_position(&option.name))))?;
             database.replicas = replicas;
             self.context.transaction.found_shards(database.shard_set()).await?;
             self.put(Object::Database(database))?;
         }
-        Ok(Tag::Text("ALTER DATABASE"))
+        Ok(())
     }
 
     /// 55006 while others use a database, unless they leave it in a moment, which `is_forced` has them do.
@@ -146,28 +153,30 @@ impl Ddl<'_> {
     fn wishes(&self, options: &[DatabaseOption], is_new: bool) -> SqlResult<Wishes> {
         let mut wishes = Wishes::default();
         for (place, option) in options.iter().enumerate() {
-            let name = parts(&option.key)?.pop().unwrap_or_default();
-            let error = |code, message: String| Err(SqlError::new(code, message).at(position(&option.key)));
-            if options[..place].iter().any(|earlier| earlier.key == option.key) {
+            let name = fold(&option.name);
+            let error = |code, message: String| Err(SqlError::new(code, message).at(ident_position(&option.name)));
+            if options[..place].iter().any(|earlier| fold(&earlier.name) == name) {
                 return error(SqlState::SYNTAX_ERROR, "conflicting or redundant options".into());
             }
             let fixed = FIXED
                 .iter()
                 .find(|(fixed, _, can_change)| *fixed == name && (is_new || *can_change));
-            match (name.as_str(), option.value.as_str()) {
+            match (name.as_str(), option.value.as_deref()) {
                 ("replicas", value) => {
-                    let replicas = replicas(value).map_err(|error| error.at(position(&option.key)))?;
+                    let replicas = replicas(value).map_err(|error| error.at(ident_position(&option.name)))?;
                     wishes.replicas = Some(replicas);
                 }
-                ("owner", DEFAULT) if is_new => {}
-                ("owner", role) if is_new => wishes.owner = Some(self.new_owner(role)?),
+                ("owner", None) if is_new => {}
+                ("owner", Some(role)) if is_new => wishes.owner = Some(self.new_owner(role)?),
                 (_, value) => match fixed {
                     None => {
                         let message = format!("option \"{name}\" not recognized");
                         return error(SqlState::SYNTAX_ERROR, message);
                     }
                     Some((_, values, _)) => {
-                        if value != DEFAULT && !values.iter().any(|known| known.eq_ignore_ascii_case(value)) {
+                        if let Some(value) = value
+                            && !values.iter().any(|known| known.eq_ignore_ascii_case(value))
+                        {
                             let message = format!("{name} \"{value}\" of a database is not supported");
                             return error(SqlState::FEATURE_NOT_SUPPORTED, message)
                                 .map_err(|error| error.hint(format!("It is \"{}\" for all databases.", values[0])));
@@ -179,15 +188,9 @@ impl Ddl<'_> {
         Ok(wishes)
     }
 
-    pub(super) async fn create_schema(&self, name: &SchemaName, if_not_exists: bool) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE SCHEMA");
-        let (name, owner) = match name {
-            SchemaName::Simple(name) => (parts(name)?.pop().unwrap_or_default(), self.owner()),
-            SchemaName::UnnamedAuthorization(role) => (fold(role), self.new_owner(&fold(role))?),
-            SchemaName::NamedAuthorization(name, role) => {
-                (parts(name)?.pop().unwrap_or_default(), self.new_owner(&fold(role))?)
-            }
-        };
+    pub(super) async fn create_schema(&self, create: &CreateSchema) -> SqlResult<()> {
+        let owner = self.new_owner_of(&create.owner)?;
+        let name = create.name.as_ref().map_or_else(|| self.role_name(&create.owner), fold);
         if name.starts_with("pg_") {
             return Err(
                 SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
@@ -197,9 +200,9 @@ impl Ddl<'_> {
         let database = self.catalog().session_database(&*self.context.session);
         if self.catalog().schema(database, &name).is_some() {
             let message = format!("schema \"{name}\" already exists");
-            if if_not_exists {
+            if create.if_not_exists {
                 self.notice(SqlState::DUPLICATE_SCHEMA, format!("{message}, skipping"));
-                return Ok(TAG);
+                return Ok(());
             }
             return Err(SqlError::new(SqlState::DUPLICATE_SCHEMA, message));
         }
@@ -213,15 +216,13 @@ impl Ddl<'_> {
             acl: None,
             comment: None,
         }))?;
-        Ok(TAG)
+        Ok(())
     }
 }
 
 /// The number of replicas that an option says; `None` is DEFAULT.
-fn replicas(value: &str) -> SqlResult<Option<u32>> {
-    if value == DEFAULT {
-        return Ok(None);
-    }
+fn replicas(value: Option<&str>) -> SqlResult<Option<u32>> {
+    let Some(value) = value else { return Ok(None) };
     let number: i64 = value
         .parse()
         .map_err(|_| SqlError::new(SqlState::SYNTAX_ERROR, "replicas requires an integer value"))?;

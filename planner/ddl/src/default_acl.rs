@@ -1,33 +1,31 @@
 //! ALTER DEFAULT PRIVILEGES: what the objects that a role makes begin with.
 
-use sqlparser::ast::{Ident, ObjectName, Privileges as Written};
-
 use super::Ddl;
-use super::grant::{Change, privileges};
-use super::names::fold;
+use super::grant::{apply, privileges};
 use crate::SqlResult;
 use crate::catalog::acl::{Acl, DefaultAcl, ObjectClass};
 use crate::catalog::registry::Object;
+use crate::parse::ddl::{DefaultClass, DefaultPrivileges};
 
 impl Ddl<'_> {
-    pub(super) fn change_defaults(
-        &self,
-        (roles, schemas): (Vec<&Ident>, Vec<ObjectName>),
-        (written, class): (&Written, ObjectClass),
-        grantees: &[u32],
-        change: Change,
-    ) -> SqlResult<()> {
-        let asked = privileges(written, class)?;
+    pub(super) fn change_defaults(&self, alter: &DefaultPrivileges) -> SqlResult<()> {
+        let grantees = self.privilege_grantees(&alter.grantees, alter.action)?;
+        let class = match alter.class {
+            DefaultClass::Tables => ObjectClass::Table,
+            DefaultClass::Sequences => ObjectClass::Sequence,
+            DefaultClass::Functions => ObjectClass::Function,
+        };
+        let asked = privileges(&alter.privileges, class)?;
         let database = self.catalog().session_database(&*self.context.session);
         let mut owners = Vec::new();
-        for role in roles {
-            owners.push(self.new_owner(&fold(role))?);
+        for role in &alter.owners {
+            owners.push(self.new_owner_of(role)?);
         }
         if owners.is_empty() {
             owners.push(self.owner());
         }
         let mut places = Vec::new();
-        for schema in &schemas {
+        for schema in &alter.schemas {
             places.push(self.schema_named(schema)?.id);
         }
         if places.is_empty() {
@@ -50,7 +48,7 @@ impl Ddl<'_> {
                 let mut acl = known.map_or_else(|| fresh.clone(), |at| role.default_acls.remove(at).acl);
                 grantees
                     .iter()
-                    .for_each(|grantee| change.apply(&mut acl, *grantee, owner, asked));
+                    .for_each(|grantee| apply(alter.action, &mut acl, *grantee, owner, asked));
                 if !acl.is_same(&fresh) {
                     role.default_acls.push(DefaultAcl {
                         database,

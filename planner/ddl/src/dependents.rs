@@ -3,11 +3,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use sqlparser::ast::Statement;
 use txn::{Mode, drawn_number};
 
-use super::Ddl;
-use super::create_table::is_key_of;
+use super::constraint::is_key_of;
+use super::{Command, Ddl};
 use crate::bind::Purpose;
 use crate::catalog::registry::Object;
 use crate::catalog::{
@@ -199,8 +198,7 @@ impl Ddl<'_> {
         let generated = self.generated_from(table, at).into_iter();
         users.extend(generated.map(|(column, _)| Dependent::Column(table.clone(), column)));
         let mut found = Lost::all(users, &self.describe_column(table, at));
-        let is_alone =
-            !table.is_partitioned() && matches!(self.statement.ast.tree(), Some(Statement::AlterTable(alter)) if alter.only);
+        let is_alone = !table.is_partitioned() && matches!(self.command, Command::AlterTable(alter) if alter.only);
         // The column's own default goes with it, and so do those of children, unless it is dropped from ONLY this table.
         let family = match is_alone {
             true => vec![table.id],

@@ -31,7 +31,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use txn::{Key, KeyRange, Mode, RowWrite};
 
-use super::Ddl;
+use super::{Command, Ddl};
 use crate::Executor;
 use crate::catalog::registry::{Object, REGISTRY};
 use crate::catalog::{Catalog, Claim, Relation, RelationKind};
@@ -57,7 +57,7 @@ pub(super) struct Draft {
     newer: Option<Arc<Catalog>>,
 }
 
-/// Runs a statement.
+/// Runs `command`, which is the tree of `statement`.
 ///
 /// # Errors
 /// PostgreSQL's, with position where it gives one; 0A000 for what is not supported.
@@ -65,21 +65,23 @@ pub fn run<'a>(
     planner: &'a Arc<Executor>,
     context: &'a StatementContext,
     statement: &'a Parsed,
+    command: &'a Command,
 ) -> BoxFuture<'a, SqlResult<Execution>> {
     // Boxed here, so that the crates above do not compile the future's code.
-    Box::pin(attempt_until_settled(planner, context, statement))
+    Box::pin(attempt_until_settled(planner, context, statement, command))
 }
 
 async fn attempt_until_settled(
     planner: &Arc<Executor>,
     context: &StatementContext,
     statement: &Parsed,
+    command: &Command,
 ) -> SqlResult<Execution> {
     let mut context = context.clone();
     let mark = context.transaction.savepoint();
     loop {
         let (ended, draft) = {
-            let ddl = Ddl::new(planner, &context, statement);
+            let ddl = Ddl::new(planner, &context, statement, command);
             (ddl.attempt().await, ddl.draft.into_inner())
         };
         let Some(newer) = draft.newer else {

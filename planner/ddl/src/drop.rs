@@ -2,60 +2,36 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{ObjectName, ObjectType};
+use sqlparser::ast::ObjectName;
 use txn::Mode;
 
 use super::Ddl;
 use super::dependents::Dependent;
 use super::known_paths::forget_column;
-use super::names::parts;
+use super::names::{fold, parts};
 use crate::catalog::acl::ObjectClass;
 use crate::catalog::registry::{Kind, Object};
 use crate::catalog::{Claim, ConstraintKind, Guarded, Relation, RelationKind, Schema, acl};
 use crate::modify::deferred::check_unused;
-use crate::parse::statements;
-use crate::statement::Tag;
+use crate::parse::ddl::{DropClass, DropDatabase, DropIndex, DropObjects, DropRole};
 use crate::{SqlError, SqlResult, SqlState};
 use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
-    pub(super) async fn drop(
-        &self,
-        kind: ObjectType,
-        if_exists: bool,
-        names: &[ObjectName],
-        cascade: bool,
-    ) -> SqlResult<Tag> {
-        match kind {
-            ObjectType::MaterializedView => match statements::refreshed(names) {
-                Some((name, concurrently)) => return self.refresh(&name, concurrently, cascade).await,
-                None => {
-                    self.drop_relations(names, "materialized view", if_exists, cascade)
-                        .await?
-                }
-            },
-            ObjectType::Table => self.drop_relations(names, "table", if_exists, cascade).await?,
-            ObjectType::View => self.drop_relations(names, "view", if_exists, cascade).await?,
-            ObjectType::Sequence => self.drop_relations(names, "sequence", if_exists, cascade).await?,
-            ObjectType::Index => self.drop_indexes(names, if_exists, cascade).await?,
-            ObjectType::Schema => self.drop_schemas(names, if_exists, cascade).await?,
-            // See `planner::parse`: WITH (FORCE) is written so.
-            ObjectType::Database => self.drop_databases(names, if_exists, cascade).await?,
-            ObjectType::Role | ObjectType::User => self.drop_roles(names, if_exists)?,
-            ObjectType::Type => self.drop_types(names, "type", if_exists, cascade).await?,
-            other => return Err(SqlError::unsupported(format!("DROP {other}"))),
+    pub(super) async fn drop_objects(&self, drop: &DropObjects) -> SqlResult<()> {
+        let (names, if_exists, cascade) = (&drop.names, drop.if_exists, drop.cascade);
+        match drop.class {
+            DropClass::Table => self.drop_relations(names, "table", if_exists, cascade).await,
+            DropClass::View => self.drop_relations(names, "view", if_exists, cascade).await,
+            DropClass::MaterializedView => {
+                self.drop_relations(names, "materialized view", if_exists, cascade)
+                    .await
+            }
+            DropClass::Sequence => self.drop_relations(names, "sequence", if_exists, cascade).await,
+            DropClass::Schema => self.drop_schemas(names, if_exists, cascade).await,
+            DropClass::Type => self.drop_types(names, "type", if_exists, cascade).await,
+            DropClass::Domain => self.drop_types(names, "domain", if_exists, cascade).await,
         }
-        Ok(Tag::Text(match kind {
-            ObjectType::Table => "DROP TABLE",
-            ObjectType::View => "DROP VIEW",
-            ObjectType::MaterializedView => "DROP MATERIALIZED VIEW",
-            ObjectType::Sequence => "DROP SEQUENCE",
-            ObjectType::Index => "DROP INDEX",
-            ObjectType::Schema => "DROP SCHEMA",
-            ObjectType::Database => "DROP DATABASE",
-            ObjectType::Type => "DROP TYPE",
-            _ => "DROP ROLE",
-        }))
     }
 
     async fn drop_relations(&self, names: &[ObjectName], word: &str, if_exists: bool, cascade: bool) -> SqlResult<()> {
@@ -142,8 +118,9 @@ impl Ddl<'_> {
         })
     }
 
-    async fn drop_indexes(&self, names: &[ObjectName], if_exists: bool, cascade: bool) -> SqlResult<()> {
-        for name in names {
+    pub(super) async fn drop_indexes(&self, drop: &DropIndex) -> SqlResult<()> {
+        let (if_exists, cascade) = (drop.if_exists, drop.cascade);
+        for name in &drop.names {
             let (schema, index_name) = self.split(name)?;
             let Some((table, index)) = self
                 .catalog()
@@ -244,66 +221,62 @@ impl Ddl<'_> {
         self.drop_all(doomed.collect(), cascade).await
     }
 
-    async fn drop_databases(&self, names: &[ObjectName], if_exists: bool, is_forced: bool) -> SqlResult<()> {
-        for name in names {
-            let name = parts(name)?.pop().unwrap_or_default();
-            let Some(database) = self.catalog().database(&name) else {
-                let message = format!("database \"{name}\" does not exist");
-                if if_exists {
-                    self.notice(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
-                    continue;
-                }
-                return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message));
-            };
-            if !self.has_role(database.owner) {
-                return Err(acl::not_owner("database", &name));
+    pub(super) async fn drop_database(&self, drop: &DropDatabase) -> SqlResult<()> {
+        let name = fold(&drop.name);
+        let Some(database) = self.catalog().database(&name) else {
+            let message = format!("database \"{name}\" does not exist");
+            if drop.if_exists {
+                self.notice(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
+                return Ok(());
             }
-            if name == self.context.session.current_database() {
-                return Err(SqlError::new(
-                    SqlState::OBJECT_IN_USE,
-                    "cannot drop the currently open database",
-                ));
-            }
-            self.await_unused(&name, is_forced).await?;
-            for schema in self
-                .catalog()
-                .schemas
-                .values()
-                .filter(|schema| schema.database == database.id)
-            {
-                for relation in self
-                    .catalog()
-                    .relations
-                    .values()
-                    .filter(|relation| relation.schema == schema.id)
-                {
-                    self.remove_relation(relation).await?;
-                }
-                for user in self.catalog().types.values().filter(|user| user.schema == schema.id) {
-                    self.remove(Object::Type(crate::catalog::UserType::clone(user)))?;
-                }
-                let routines = self
-                    .catalog()
-                    .routines
-                    .values()
-                    .filter(|routine| routine.schema == schema.id);
-                for routine in routines {
-                    self.remove(Object::Routine(crate::catalog::Routine::clone(routine)))?;
-                }
-                self.remove(Object::Schema(schema.clone()))?;
-            }
-            self.remove(Object::Database(database.clone()))?;
+            return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message));
+        };
+        if !self.has_role(database.owner) {
+            return Err(acl::not_owner("database", &name));
         }
-        Ok(())
+        if name == self.context.session.current_database() {
+            return Err(SqlError::new(
+                SqlState::OBJECT_IN_USE,
+                "cannot drop the currently open database",
+            ));
+        }
+        self.await_unused(&name, drop.force).await?;
+        for schema in self
+            .catalog()
+            .schemas
+            .values()
+            .filter(|schema| schema.database == database.id)
+        {
+            for relation in self
+                .catalog()
+                .relations
+                .values()
+                .filter(|relation| relation.schema == schema.id)
+            {
+                self.remove_relation(relation).await?;
+            }
+            for user in self.catalog().types.values().filter(|user| user.schema == schema.id) {
+                self.remove(Object::Type(crate::catalog::UserType::clone(user)))?;
+            }
+            let routines = self
+                .catalog()
+                .routines
+                .values()
+                .filter(|routine| routine.schema == schema.id);
+            for routine in routines {
+                self.remove(Object::Routine(crate::catalog::Routine::clone(routine)))?;
+            }
+            self.remove(Object::Schema(schema.clone()))?;
+        }
+        self.remove(Object::Database(database.clone()))
     }
 
-    fn drop_roles(&self, names: &[ObjectName], if_exists: bool) -> SqlResult<()> {
+    pub(super) fn drop_roles(&self, drop: &DropRole) -> SqlResult<()> {
         self.check_may_change_roles("permission denied to drop role")?;
-        for name in names {
-            let name = parts(name)?.pop().unwrap_or_default();
+        for name in drop.names.iter().map(fold) {
             let Some(role) = self.catalog().role(&name) else {
                 let message = format!("role \"{name}\" does not exist");
-                if if_exists {
+                if drop.if_exists {
                     self.notice(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
                     continue;
                 }

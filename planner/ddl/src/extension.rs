@@ -1,15 +1,13 @@
 //! CREATE EXTENSION: there is one, which comes with the server. Who asks for another is told what is built in instead.
 
-use sqlparser::ast::CreateExtension;
-
 use super::Ddl;
 use super::names::fold;
 use crate::catalog::system::EXTENSION_NAME;
-use crate::statement::Tag;
+use crate::parse::ddl::CreateExtension;
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
-    pub(super) fn create_extension(&self, create: &CreateExtension) -> SqlResult<Tag> {
+    pub(super) fn create_extension(&self, create: &CreateExtension) -> SqlResult<()> {
         let name = fold(&create.name);
         if name == EXTENSION_NAME {
             let message = format!("extension \"{name}\" already exists");
@@ -17,7 +15,7 @@ impl Ddl<'_> {
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
             }
             self.notice(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping"));
-            return Ok(Tag::Text("CREATE EXTENSION"));
+            return Ok(());
         }
         let hint = match name.as_str() {
             "pgcrypto" => "gen_random_uuid(), md5(), sha224(), sha256(), sha384() and sha512() are built in.",

@@ -1,33 +1,22 @@
 //! GRANT and REVOKE: privileges on objects, and roles as members of roles.
 
-use sqlparser::ast::{
-    Action, Grant, GrantObjects, Grantee, GranteeName, GranteesType, Ident, ObjectName, Privileges as Written, Revoke,
-};
+use sqlparser::ast::{Ident, ObjectName};
 
 use super::Ddl;
-use super::names::parts;
+use super::names::fold;
 use crate::catalog::acl::{self, Acl, Guarded, ObjectClass, PUBLIC_ROLE, Privileges};
 use crate::catalog::registry::Object;
 use crate::catalog::{Relation, RelationKind, Role, Routine, Schema};
-use crate::parse::defaults;
-use crate::statement::Tag;
+use crate::parse::ddl::{DefaultClass, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList, RoleSpec};
 use crate::{Severity, SqlError, SqlResult, SqlState};
 
-/// What a statement does to a list.
-#[derive(Clone, Copy)]
-pub(super) enum Change {
-    Grant { with_option: bool },
-    Revoke { option_only: bool },
-}
-
-impl Change {
-    pub(super) fn apply(self, acl: &mut Acl, grantee: u32, grantor: u32, changed: Privileges) {
-        match self {
-            Change::Grant { with_option } => {
-                acl.grant(grantee, grantor, changed, if with_option { changed } else { 0 })
-            }
-            Change::Revoke { option_only } => acl.revoke(grantee, grantor, changed, option_only),
+/// Changes what a grantee has from a grantor.
+pub(super) fn apply(action: GrantAction, acl: &mut Acl, grantee: u32, grantor: u32, changed: Privileges) {
+    match action {
+        GrantAction::Grant { with_option } => {
+            acl.grant(grantee, grantor, changed, if with_option { changed } else { 0 })
         }
+        GrantAction::Revoke { option_only } => acl.revoke(grantee, grantor, changed, option_only),
     }
 }
 
@@ -70,98 +59,41 @@ impl Target {
 }
 
 impl Ddl<'_> {
-    /// GRANT
-    pub(super) fn grant(&self, grant: &Grant) -> SqlResult<Tag> {
-        if grant.granted_by.is_some() || grant.as_grantor.is_some() || grant.current_grants.is_some() {
-            return Err(SqlError::unsupported("GRANTED BY"));
-        }
-        let grantees = self.grantees(&grant.grantees)?;
-        let change = Change::Grant {
-            with_option: grant.with_grant_option,
-        };
-        match &grant.objects {
-            None => {
-                self.change_members(&grant.privileges, &grantees, change)?;
-                Ok(Tag::Text("GRANT ROLE"))
-            }
-            Some(objects) => {
-                if grant.with_grant_option && grantees.contains(&PUBLIC_ROLE) {
-                    return Err(SqlError::new(
-                        SqlState::INVALID_GRANT_OPERATION,
-                        "grant options can only be granted to roles",
-                    ));
-                }
-                if let Some((defaults, class)) = defaults_in(objects) {
-                    self.change_defaults(defaults, (&grant.privileges, class), &grantees, change)?;
-                    return Ok(Tag::Text("ALTER DEFAULT PRIVILEGES"));
-                }
-                self.change_lists(&grant.privileges, objects, &grantees, change)?;
-                Ok(Tag::Text("GRANT"))
-            }
-        }
-    }
-
-    /// REVOKE
-    pub(super) fn revoke(&self, revoke: &Revoke) -> SqlResult<Tag> {
-        if revoke.granted_by.is_some() {
-            return Err(SqlError::unsupported("GRANTED BY"));
-        }
-        let grantees = self.grantees(&revoke.grantees)?;
-        let change = Change::Revoke {
-            option_only: revoke.grant_option_for,
-        };
-        match &revoke.objects {
-            None => {
-                self.change_members(&revoke.privileges, &grantees, change)?;
-                Ok(Tag::Text("REVOKE ROLE"))
-            }
-            Some(objects) => {
-                if let Some((defaults, class)) = defaults_in(objects) {
-                    self.change_defaults(defaults, (&revoke.privileges, class), &grantees, change)?;
-                    return Ok(Tag::Text("ALTER DEFAULT PRIVILEGES"));
-                }
-                self.change_lists(&revoke.privileges, objects, &grantees, change)?;
-                Ok(Tag::Text("REVOKE"))
-            }
-        }
-    }
-
-    fn grantees(&self, written: &[Grantee]) -> SqlResult<Vec<u32>> {
-        let find = |grantee: &Grantee| match (&grantee.grantee_type, &grantee.name) {
-            (GranteesType::Public, _) => Ok(PUBLIC_ROLE),
-            (_, Some(GranteeName::ObjectName(name))) => {
-                let name = parts(name)?.pop().unwrap_or_default();
-                match name.as_str() {
-                    "current_user" | "current_role" => Ok(self.owner()),
-                    "session_user" => self.role_id(&self.context.session.session_user()),
-                    name => self.role_id(name),
-                }
-            }
-            _ => Err(SqlError::unsupported("this form of a role's name")),
+    fn grantees(&self, written: &[RoleSpec]) -> SqlResult<Vec<u32>> {
+        let find = |grantee: &RoleSpec| match grantee {
+            RoleSpec::Named(name) if fold(name) == "public" => Ok(PUBLIC_ROLE),
+            role => self.role_id(&self.role_name(role)),
         };
         written.iter().map(find).collect()
     }
 
-    /// `GRANT a TO b`: b becomes a member of a, which was read as `GRANT ROLE a TO b` (see `parse::roles`).
-    fn change_members(&self, groups: &Written, members: &[u32], change: Change) -> SqlResult<()> {
-        let Written::Actions(actions) = groups else {
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"TO\""));
-        };
+    /// The grantees of privileges; 0LP01 if PUBLIC would get a grant option.
+    pub(super) fn privilege_grantees(&self, written: &[RoleSpec], action: GrantAction) -> SqlResult<Vec<u32>> {
+        let grantees = self.grantees(written)?;
+        if action == (GrantAction::Grant { with_option: true }) && grantees.contains(&PUBLIC_ROLE) {
+            return Err(SqlError::new(
+                SqlState::INVALID_GRANT_OPERATION,
+                "grant options can only be granted to roles",
+            ));
+        }
+        Ok(grantees)
+    }
+
+    /// `GRANT a TO b` makes b a member of a.
+    pub(super) fn change_members(&self, grant: &GrantRole) -> SqlResult<()> {
+        let (members, change) = (self.grantees(&grant.members)?, grant.action);
         let catalog = self.catalog();
         let mut changed: Vec<Role> = Vec::new();
-        for action in actions {
-            let Action::Role { role } = action else {
-                return Err(SqlError::unsupported(format!("GRANT {action} without ON")));
-            };
-            let group = self.role_named(&parts(role)?.pop().unwrap_or_default())?;
+        for role in &grant.roles {
+            let group = self.role_named(&fold(role))?;
             self.check_may_admin(group)?;
             let group = group.id;
             let named = |id: u32| catalog.roles.get(&id).map_or("", |role| role.name.as_str());
-            for member in members {
+            for member in &members {
                 let known = catalog.roles.get(member).ok_or_else(|| {
                     SqlError::new(SqlState::SYNTAX_ERROR, "role \"public\" cannot be a member of any role")
                 })?;
-                if catalog.roles_of(group).contains(member) && matches!(change, Change::Grant { .. }) {
+                if catalog.roles_of(group).contains(member) && change.is_grant() {
                     return Err(SqlError::new(
                         SqlState::INVALID_GRANT_OPERATION,
                         format!("role \"{}\" is a member of role \"{}\"", named(group), named(*member)),
@@ -186,18 +118,14 @@ impl Ddl<'_> {
         changed.into_iter().try_for_each(|role| self.put(Object::Role(role)))
     }
 
-    fn change_lists(
-        &self,
-        written: &Written,
-        objects: &GrantObjects,
-        grantees: &[u32],
-        change: Change,
-    ) -> SqlResult<()> {
-        let (catalog, me) = (self.catalog(), self.owner());
-        for target in self.targets(objects)? {
+    /// GRANT and REVOKE of privileges.
+    pub(super) fn grant(&self, grant: &Grant) -> SqlResult<()> {
+        let (catalog, me, change) = (self.catalog(), self.owner(), grant.action);
+        let grantees = self.privilege_grantees(&grant.grantees, change)?;
+        for target in self.targets(&grant.target)? {
             let object = target.guarded();
             let (class, owner) = (object.class, object.owner);
-            let asked = privileges(written, class)?;
+            let asked = privileges(&grant.privileges, class)?;
             let (_, grantable) = catalog.privileges(me, object);
             let has_any = catalog.privileges(me, object).0 != 0;
             if grantable & asked == 0 {
@@ -205,8 +133,8 @@ impl Ddl<'_> {
                     return Err(acl::denied(class.word(), target.name()));
                 }
                 let (what, code) = match change {
-                    Change::Grant { .. } => ("were granted", SqlState::PRIVILEGE_NOT_GRANTED),
-                    Change::Revoke { .. } => ("could be revoked", SqlState::PRIVILEGE_NOT_REVOKED),
+                    GrantAction::Grant { .. } => ("were granted", SqlState::PRIVILEGE_NOT_GRANTED),
+                    GrantAction::Revoke { .. } => ("could be revoked", SqlState::PRIVILEGE_NOT_REVOKED),
                 };
                 let message = format!("no privileges {what} for \"{}\"", target.name());
                 self.tell(Severity::Warning, SqlError::new(code, message));
@@ -216,23 +144,63 @@ impl Ddl<'_> {
             // Who acts with the owner's rights grants in its name.
             let grantor = if catalog.has_role(me, owner) { owner } else { me };
             let mut acl = object.acl.cloned().unwrap_or_else(|| Acl::default_of(class, owner));
-            grantees
-                .iter()
-                .for_each(|grantee| change.apply(&mut acl, *grantee, grantor, changed));
+            for grantee in &grantees {
+                let before = self.grant_options(&acl, *grantee, owner);
+                apply(change, &mut acl, *grantee, grantor, changed);
+                self.revoke_dependents(&mut acl, (*grantee, before), owner, grant.cascade)?;
+            }
             self.put(target.with(acl))?;
         }
         Ok(())
     }
 
-    fn targets(&self, objects: &GrantObjects) -> SqlResult<Vec<Target>> {
+    /// The privileges that a role may grant on an object with this list and owner.
+    fn grant_options(&self, acl: &Acl, role: u32, owner: u32) -> Privileges {
+        let roles = self.catalog().roles_of(role);
+        if roles.contains(&owner) {
+            return Privileges::MAX;
+        }
+        let held = acl.0.iter().filter(|item| roles.contains(&item.grantee));
+        held.fold(0, |options, item| options | item.grantable)
+    }
+
+    /// Revokes what a role granted with the options that it had `before` and has lost; 2BP01 without CASCADE.
+    fn revoke_dependents(
+        &self,
+        acl: &mut Acl,
+        (role, before): (u32, Privileges),
+        owner: u32,
+        cascade: bool,
+    ) -> SqlResult<()> {
+        let lost = before & !self.grant_options(acl, role, owner);
+        while let Some(item) = acl
+            .0
+            .iter()
+            .find(|item| item.grantor == role && item.privileges & lost != 0)
+        {
+            if !cascade {
+                return Err(
+                    SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, "dependent privileges exist")
+                        .hint("Use CASCADE to revoke them too."),
+                );
+            }
+            let grantee = item.grantee;
+            let before = self.grant_options(acl, grantee, owner);
+            acl.revoke(grantee, role, lost, false);
+            self.revoke_dependents(acl, (grantee, before), owner, cascade)?;
+        }
+        Ok(())
+    }
+
+    fn targets(&self, objects: &GrantTarget) -> SqlResult<Vec<Target>> {
         let relation = |name: &ObjectName| {
             let found = self.find(name)?;
             self.check_not_system(found)?;
             Ok(Target::Relation(Box::new(Relation::clone(found))))
         };
         match objects {
-            GrantObjects::Tables(names) | GrantObjects::Views(names) => names.iter().map(relation).collect(),
-            GrantObjects::Sequences(names) => {
+            GrantTarget::Tables(names) => names.iter().map(relation).collect(),
+            GrantTarget::Sequences(names) => {
                 let sequence = |name: &ObjectName| match relation(name)? {
                     Target::Relation(found) if found.kind != RelationKind::Sequence => Err(SqlError::new(
                         SqlState::WRONG_OBJECT_TYPE,
@@ -242,29 +210,21 @@ impl Ddl<'_> {
                 };
                 names.iter().map(sequence).collect()
             }
-            GrantObjects::Schemas(names) => names
+            GrantTarget::Schemas(names) => names
                 .iter()
                 .map(|name| Ok(Target::Schema(self.schema_named(name)?)))
                 .collect(),
-            GrantObjects::Databases(names) => {
-                let database = |name: &ObjectName| {
-                    let name = parts(name)?.pop().unwrap_or_default();
-                    let missing = || {
-                        let message = format!("database \"{name}\" does not exist");
-                        SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
-                    };
-                    let found = self.catalog().database(&name).cloned();
-                    found.map(Target::Database).ok_or_else(missing)
-                };
-                names.iter().map(database).collect()
-            }
-            GrantObjects::AllTablesInSchema { schemas } => self.inside(schemas, |relation| {
+            GrantTarget::Databases(names) => names
+                .iter()
+                .map(|name| Ok(Target::Database(self.database_named(name)?.clone())))
+                .collect(),
+            GrantTarget::AllInSchemas(DefaultClass::Tables, schemas) => self.inside(schemas, |relation| {
                 matches!(relation.kind, RelationKind::Table | RelationKind::View)
             }),
-            GrantObjects::AllSequencesInSchema { schemas } => {
+            GrantTarget::AllInSchemas(DefaultClass::Sequences, schemas) => {
                 self.inside(schemas, |relation| relation.kind == RelationKind::Sequence)
             }
-            GrantObjects::AllFunctionsInSchema { schemas } => {
+            GrantTarget::AllInSchemas(DefaultClass::Functions, schemas) => {
                 let mut found = Vec::new();
                 for schema in schemas {
                     let schema = self.schema_named(schema)?.id;
@@ -277,15 +237,14 @@ impl Ddl<'_> {
                 }
                 Ok(found)
             }
-            GrantObjects::Function { name, arg_types } => {
-                let routine = self.routine_called(name, arg_types)?;
-                Ok(vec![Target::Routine(Routine::clone(&routine))])
+            GrantTarget::Functions(functions) => {
+                let routine = |function| Ok(Target::Routine(Routine::clone(&*self.find_routine(function)?)));
+                functions.iter().map(routine).collect()
             }
-            other => Err(SqlError::unsupported(format!("privileges ON {other}"))),
         }
     }
 
-    fn inside(&self, schemas: &[ObjectName], is_wanted: impl Fn(&Relation) -> bool) -> SqlResult<Vec<Target>> {
+    fn inside(&self, schemas: &[Ident], is_wanted: impl Fn(&Relation) -> bool) -> SqlResult<Vec<Target>> {
         let mut found = Vec::new();
         for schema in schemas {
             let schema = self.schema_named(schema)?.id;
@@ -296,8 +255,8 @@ impl Ddl<'_> {
         Ok(found)
     }
 
-    pub(super) fn schema_named(&self, name: &ObjectName) -> SqlResult<Schema> {
-        let name = parts(name)?.pop().unwrap_or_default();
+    pub(super) fn schema_named(&self, name: &Ident) -> SqlResult<Schema> {
+        let name = fold(name);
         let found = self.catalog().schema_of(&*self.context.session, &name).cloned();
         let missing = || {
             let message = format!("schema \"{name}\" does not exist");
@@ -307,10 +266,10 @@ impl Ddl<'_> {
     }
 }
 
-fn change_member(role: &mut Role, group: u32, change: Change, notice: impl Fn(String), group_name: &str) {
+fn change_member(role: &mut Role, group: u32, change: GrantAction, notice: impl Fn(String), group_name: &str) {
     let is_member = role.member_of.contains(&group);
     match change {
-        Change::Grant { with_option } => {
+        GrantAction::Grant { with_option } => {
             if is_member && (!with_option || role.admin_of.contains(&group)) {
                 notice(format!(
                     "role \"{}\" is already a member of role \"{group_name}\"",
@@ -324,7 +283,7 @@ fn change_member(role: &mut Role, group: u32, change: Change, notice: impl Fn(St
                 role.admin_of.push(group);
             }
         }
-        Change::Revoke { option_only } => {
+        GrantAction::Revoke { option_only } => {
             if !is_member {
                 notice(format!(
                     "role \"{}\" is not a member of role \"{group_name}\"",
@@ -339,36 +298,14 @@ fn change_member(role: &mut Role, group: u32, change: Change, notice: impl Fn(St
     }
 }
 
-/// The roles and schemas of ALTER DEFAULT PRIVILEGES, and what it is about.
-fn defaults_in(objects: &GrantObjects) -> Option<((Vec<&Ident>, Vec<ObjectName>), ObjectClass)> {
-    let (schemas, class) = match objects {
-        GrantObjects::AllTablesInSchema { schemas } => (schemas, ObjectClass::Table),
-        GrantObjects::AllSequencesInSchema { schemas } => (schemas, ObjectClass::Sequence),
-        GrantObjects::AllFunctionsInSchema { schemas } => (schemas, ObjectClass::Function),
-        _ => return None,
-    };
-    Some((defaults::of_schemas(schemas)?, class))
-}
-
 /// The privileges a statement names, all of which an object of the class must have.
-pub(super) fn privileges(written: &Written, class: ObjectClass) -> SqlResult<Privileges> {
-    let actions = match written {
-        Written::All { .. } => return Ok(class.all()),
-        Written::Actions(actions) => actions,
+pub(super) fn privileges(written: &PrivilegeList, class: ObjectClass) -> SqlResult<Privileges> {
+    let PrivilegeList::Named(names) = written else {
+        return Ok(class.all());
     };
     let mut found = 0;
-    for action in actions {
-        let columns: Option<&Vec<Ident>> = match action {
-            Action::Insert { columns }
-            | Action::Select { columns }
-            | Action::Update { columns }
-            | Action::References { columns } => columns.as_ref(),
-            _ => None,
-        };
-        if columns.is_some() {
-            return Err(SqlError::unsupported("a privilege on columns").hint("Grant it on the table, or on a view."));
-        }
-        let name = action.to_string();
+    for name in names {
+        let name = name.value.to_uppercase();
         let bit = acl::privilege(&name).ok_or_else(|| {
             let name = name.to_lowercase();
             SqlError::new(

@@ -1,11 +1,11 @@
 //! Columns whose values come from a sequence or an expression: what ALTER TABLE makes of them.
 
-use sqlparser::ast::{GeneratedAs, SequenceOptions};
+use sqlparser::ast::ObjectName;
 
 use super::Ddl;
 use super::sequence::SequenceBuilder;
 use crate::catalog::{Column, Identity, Relation};
-use crate::parse::identity::Change;
+use crate::parse::ddl::{Generated, IdentityChange, SequenceOptions};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -15,8 +15,8 @@ impl Ddl<'_> {
         &self,
         table: &mut Relation,
         at: u16,
-        generated_as: Option<GeneratedAs>,
-        options: &[SequenceOptions],
+        generated: Generated,
+        options: &SequenceOptions,
     ) -> SqlResult<()> {
         let column = &table.columns[usize::from(at)];
         let builder = identity_builder(column.ty, options)?;
@@ -34,20 +34,47 @@ impl Ddl<'_> {
             return refuse("already has a default value");
         }
         let name = column.name.clone();
-        let sequence = self.owned_sequence(table, &name, builder, Some((table.id, at))).await?;
+        let sequence = self
+            .identity_sequence(table, (&name, at), builder, options.name.as_ref())
+            .await?;
         let column = &mut table.columns[usize::from(at)];
         column.default = Some(format!("nextval('{sequence}'::regclass)"));
-        column.identity = Some(identity(generated_as));
+        column.identity = Some(identity(generated));
         Ok(())
     }
 
+    /// Creates the sequence of an identity column, under the name of SEQUENCE NAME if one is given.
+    pub(super) async fn identity_sequence(
+        &self,
+        table: &Relation,
+        (column, at): (&str, u16),
+        builder: SequenceBuilder,
+        name: Option<&ObjectName>,
+    ) -> SqlResult<u32> {
+        let owner = Some((table.id, at));
+        let Some(name) = name else {
+            return self.owned_sequence(table, column, builder, owner).await;
+        };
+        let (schema, name) = self.split(name)?;
+        let schema = schema.map(|schema| self.catalog().schema_of(&*self.context.session, &schema));
+        if schema.is_some_and(|schema| schema.is_none_or(|schema| schema.id != table.schema)) {
+            return Err(SqlError::unsupported("SEQUENCE NAME outside the schema of the table"));
+        }
+        let drafted = self.relations_so_far(|other| other.schema == table.schema && other.name == name);
+        if name == table.name || !drafted.is_empty() || self.is_taken(table.schema, &name) {
+            let message = format!("relation \"{name}\" already exists");
+            return Err(SqlError::new(SqlState::DUPLICATE_TABLE, message));
+        }
+        self.named_sequence(table, name, builder, owner).await
+    }
+
     /// SET GENERATED, SET and RESTART of the column's sequence, DROP IDENTITY, DROP EXPRESSION
-    pub(super) async fn alter_identity(&self, table: &mut Relation, at: u16, change: Change) -> SqlResult<()> {
+    pub(super) async fn alter_identity(&self, table: &mut Relation, at: u16, change: &IdentityChange) -> SqlResult<()> {
         let column = &mut table.columns[usize::from(at)];
-        let (is_one, what, if_exists) = match &change {
-            Change::DropIdentity { if_exists } => (column.identity.is_some(), "an identity", *if_exists),
-            Change::DropExpression { if_exists } => (column.generated, "a stored generated", *if_exists),
-            Change::Set { .. } => (column.identity.is_some(), "an identity", false),
+        let (is_one, what, if_exists) = match change {
+            IdentityChange::DropIdentity { if_exists } => (column.identity.is_some(), "an identity", *if_exists),
+            IdentityChange::DropExpression { if_exists } => (column.generated, "a stored generated", *if_exists),
+            IdentityChange::Set { .. } => (column.identity.is_some(), "an identity", false),
         };
         if !is_one {
             let message = format!(
@@ -61,11 +88,11 @@ impl Ddl<'_> {
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         }
         match change {
-            Change::DropExpression { .. } => {
+            IdentityChange::DropExpression { .. } => {
                 column.generated = false;
                 column.default = None;
             }
-            Change::DropIdentity { .. } => {
+            IdentityChange::DropIdentity { .. } => {
                 column.identity = None;
                 column.default = None;
                 for sequence in self.owned_sequences(table.id, Some(at)) {
@@ -74,15 +101,15 @@ impl Ddl<'_> {
                     ))))?;
                 }
             }
-            Change::Set { generated, options } => {
-                if generated.is_some() {
-                    column.identity = Some(identity(generated));
+            IdentityChange::Set { generated, options } => {
+                if let Some(generated) = generated {
+                    column.identity = Some(identity(*generated));
                 }
-                if options.is_empty() {
+                if **options == SequenceOptions::default() {
                     return Ok(());
                 }
                 for sequence in self.owned_sequences(table.id, Some(at)) {
-                    self.change_sequence(&sequence, None, &options, None).await?;
+                    self.change_sequence(&sequence, None, options).await?;
                 }
             }
         }
@@ -91,10 +118,10 @@ impl Ddl<'_> {
 }
 
 /// The sequence of an identity column of this type.
-pub(super) fn identity_builder(ty: Type, options: &[SequenceOptions]) -> SqlResult<SequenceBuilder> {
+pub(super) fn identity_builder(ty: Type, options: &SequenceOptions) -> SqlResult<SequenceBuilder> {
     check_identity_type(ty)?;
     let mut builder = SequenceBuilder::of(ty);
-    builder.apply(options)?;
+    builder.apply(options);
     Ok(builder)
 }
 
@@ -109,10 +136,10 @@ pub(super) fn check_identity_type(ty: Type) -> SqlResult<()> {
     }
 }
 
-fn identity(generated_as: Option<GeneratedAs>) -> Identity {
-    match generated_as {
-        Some(GeneratedAs::ByDefault) => Identity::ByDefault,
-        _ => Identity::Always,
+pub(super) fn identity(generated: Generated) -> Identity {
+    match generated {
+        Generated::Always => Identity::Always,
+        Generated::ByDefault => Identity::ByDefault,
     }
 }
 

@@ -3,16 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use sqlparser::ast::{ColumnDef, CreateTable, ObjectName};
+use sqlparser::ast::{DataType, ObjectName};
 use txn::Mode;
 
 use super::Ddl;
-use super::create_table::Pending;
 use super::like::Like;
 use super::names::fold;
 use crate::bind::Purpose;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, Origin, Relation};
-use crate::parse::family;
+use crate::parse::ddl::{ColumnDef, CreateTable, TableConstraint};
 use crate::{SqlError, SqlResult, SqlState, types};
 use planner_binder::deparse::expression;
 use planner_binder::partition::Mapping;
@@ -20,13 +19,13 @@ use planner_binder::partition::Mapping;
 impl Ddl<'_> {
     /// The tables that a new one inherits from, locked.
     pub(super) async fn parents_of(&self, create: &CreateTable) -> SqlResult<Vec<Arc<Relation>>> {
-        if let Some(name) = &create.partition_of {
-            let parent = self.find_partitioned(name)?;
+        if let Some(partition) = &create.partition_of {
+            let parent = self.find_partitioned(&partition.parent)?;
             self.lock_table(&parent, Mode::AccessExclusive).await?;
             return Ok(vec![parent]);
         }
         let mut parents: Vec<Arc<Relation>> = Vec::new();
-        for name in create.inherits.iter().flatten() {
+        for name in &create.inherits {
             let parent = self.inheritable(name)?;
             if parents.iter().any(|known| known.id == parent.id) {
                 return Err(SqlError::new(
@@ -94,26 +93,20 @@ impl Ddl<'_> {
         table: &mut Relation,
         definition: &ColumnDef,
         parents: &[Arc<Relation>],
-        pending: &mut Vec<Pending>,
+        pending: &mut Vec<TableConstraint>,
     ) -> SqlResult<()> {
         let name = fold(&definition.name);
         let known = table
             .columns
             .iter()
             .position(|column| column.name == name && column.origin.is_only_inherited);
-        let is_untyped = family::is_inherited(&definition.data_type);
+        let is_untyped = definition.data_type.is_none();
         let Some(at) = known.filter(|_| !parents.is_empty()) else {
-            if is_untyped {
-                return Err(SqlError::new(
-                    SqlState::UNDEFINED_COLUMN,
-                    format!("column \"{name}\" does not exist"),
-                ));
-            }
             return self.add_column(table, definition, pending).await;
         };
         let mut definition = definition.clone();
         if is_untyped {
-            definition.data_type = sqlparser::ast::DataType::Int(None);
+            definition.data_type = Some(DataType::Int(None));
         } else {
             self.notice(
                 SqlState::SUCCESSFUL_COMPLETION,
@@ -149,7 +142,7 @@ impl Ddl<'_> {
         &self,
         table: &mut Relation,
         parents: &[Arc<Relation>],
-        pending: &mut Vec<Pending>,
+        pending: &mut Vec<TableConstraint>,
     ) -> SqlResult<()> {
         for parent in parents {
             for constraint in &parent.constraints {
@@ -178,7 +171,7 @@ impl Ddl<'_> {
         }
         let mut merged = Vec::new();
         for (at, own) in pending.iter().enumerate() {
-            let Pending::Check(check) = own else { continue };
+            let TableConstraint::Check(check) = own else { continue };
             let Some(name) = check.name.as_ref().map(fold) else {
                 continue;
             };

@@ -1,11 +1,12 @@
 //! Known paths in DDL: closing and opening a column, and what becomes of paths when documents go (PROTOCOL.md C7).
 
-use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, TableConstraint};
+use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident};
 use storage::{Datum, Jsonb, Shape};
 use txn::Transaction;
 
 use super::Ddl;
 use crate::catalog::Relation;
+use crate::parse::ddl::TableConstraint;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState};
 

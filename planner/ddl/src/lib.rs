@@ -11,9 +11,11 @@
 // The future of a modifying statement nests down to the shards' locks; the compiler's default is 128.
 #![recursion_limit = "256"]
 
+mod alter_column;
 mod alter_table;
 mod column_type;
 mod comment;
+mod constraint;
 mod create_index;
 mod create_table;
 mod create_type;
@@ -43,6 +45,7 @@ mod routine;
 pub mod scram;
 mod sequence;
 mod settings;
+mod storage_parameters;
 pub mod temporary;
 mod truncate;
 mod validate;
@@ -56,7 +59,6 @@ use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sqlparser::ast::{DropBehavior, Statement};
 use txn::{LockName, LockRequest, Mode, ShardSet};
 
 use self::draft::Draft;
@@ -64,155 +66,81 @@ use crate::bind::{Binder, OverRelation, Purpose, StoredQuery};
 use crate::bound::Query;
 use crate::catalog::registry::{Kind, Object};
 use crate::catalog::{Catalog, Claim, Guarded, Relation, RelationKind, Schema, acl};
-use crate::parse::{family, statements};
-use crate::statement::{Parsed, StatementContext, Tag};
+use crate::parse::ddl::{Ddl as Command, RoleSpec};
+use crate::statement::{Parsed, StatementContext, Tag, Verb};
 
 pub use draft::run;
-use names::fold;
-
-/// Whether a statement is DDL (and not a session command, a query or DML).
-pub fn is_ddl(statement: &Statement) -> bool {
-    matches!(
-        statement,
-        Statement::CreateTable(_)
-            | Statement::CreateIndex(_)
-            | Statement::CreateView(_)
-            | Statement::CreateSequence { .. }
-            | Statement::CreateSchema { .. }
-            | Statement::CreateDatabase { .. }
-            | Statement::CreateRole(_)
-            | Statement::CreateType { .. }
-            | Statement::CreateDomain(_)
-            | Statement::AlterType(_)
-            | Statement::DropDomain(_)
-            | Statement::AlterTable(_)
-            | Statement::AlterIndex { .. }
-            | Statement::AlterView { .. }
-            | Statement::AlterRole { .. }
-            | Statement::AlterSchema(_)
-            | Statement::Drop { .. }
-            | Statement::Truncate(_)
-            | Statement::Lock(_)
-            | Statement::Comment { .. }
-            | Statement::CreateExtension(_)
-            | Statement::Grant(_)
-            | Statement::Revoke(_)
-            | Statement::CreateFunction(_)
-            | Statement::AlterFunction(_)
-            | Statement::DropFunction(_)
-    )
-}
 
 /// One running DDL statement.
 pub(crate) struct Ddl<'a> {
     planner: &'a Arc<Executor>,
     context: &'a StatementContext,
     statement: &'a Parsed,
+    command: &'a Command,
     draft: Mutex<Draft>,
 }
 
 impl<'a> Ddl<'a> {
-    fn new(planner: &'a Arc<Executor>, context: &'a StatementContext, statement: &'a Parsed) -> Self {
+    fn new(
+        planner: &'a Arc<Executor>,
+        context: &'a StatementContext,
+        statement: &'a Parsed,
+        command: &'a Command,
+    ) -> Self {
         Self {
             planner,
             context,
             statement,
+            command,
             draft: Mutex::default(),
         }
     }
 
     async fn run(&self) -> SqlResult<Tag> {
-        match self.statement.ast.tree().expect("DDL has a tree") {
-            Statement::CreateTable(create) if create.query.is_some() => self.create_table_as(create).await,
-            Statement::CreateTable(create) => match family::change_of(&create.name) {
-                Some((change, name)) => self.change_family(change, &name, create).await,
-                None => self.create_table(create).await,
-            },
-            Statement::CreateIndex(create) => self.create_index(create).await,
-            Statement::CreateView(create) => self.create_view(create).await,
-            Statement::CreateSequence {
-                temporary,
-                if_not_exists,
-                name,
-                data_type,
-                sequence_options,
-                owned_by,
-            } => {
-                if let Some(name) = statements::altered_sequence(name) {
-                    return self
-                        .alter_sequence(
-                            *if_not_exists,
-                            &name,
-                            data_type.as_ref(),
-                            sequence_options,
-                            owned_by.as_ref(),
-                        )
-                        .await;
-                }
-                self.create_sequence(
-                    *temporary,
-                    *if_not_exists,
-                    name,
-                    data_type.as_ref(),
-                    sequence_options,
-                    owned_by.as_ref(),
-                )
-                .await
-            }
-            Statement::CreateSchema {
-                schema_name,
-                if_not_exists,
-                ..
-            } => self.create_schema(schema_name, *if_not_exists).await,
-            Statement::CreateDatabase {
-                db_name,
-                or_replace,
-                with_tags,
-                ..
-            } => {
-                let options = with_tags.as_deref().unwrap_or_default();
-                match or_replace {
-                    true => self.alter_database(db_name, options).await,
-                    false => self.create_database(db_name, options).await,
-                }
-            }
-            Statement::CreateRole(create) => self.create_role(create).await,
-            Statement::CreateType { name, representation } => self.create_type(name, representation.as_ref()).await,
-            Statement::CreateDomain(create) => self.create_domain(create).await,
-            Statement::AlterType(alter) => self.alter_user_type(alter),
-            Statement::AlterSchema(alter) => self.alter_schema(alter),
-            Statement::DropDomain(drop) => {
-                let cascade = drop.drop_behavior == Some(DropBehavior::Cascade);
-                self.drop_types(std::slice::from_ref(&drop.name), "domain", drop.if_exists, cascade)
-                    .await?;
-                Ok(Tag::Text("DROP DOMAIN"))
-            }
-            Statement::AlterTable(alter) => self.alter_table(alter).await,
-            Statement::AlterIndex { name, operation } => self.alter_index(name, operation).await,
-            Statement::AlterRole { name, operation } => self.alter_role(name, operation).await,
-            Statement::Drop {
-                object_type,
-                if_exists,
-                names,
-                cascade,
-                ..
-            } => self.drop(*object_type, *if_exists, names, *cascade).await,
-            Statement::CreateExtension(create) => self.create_extension(create),
-            Statement::Grant(grant) => self.grant(grant),
-            Statement::Revoke(revoke) => self.revoke(revoke),
-            Statement::CreateFunction(create) => self.create_function(create).await,
-            Statement::AlterFunction(alter) => self.alter_function(alter),
-            Statement::DropFunction(drop) => self.drop_functions(drop).await,
-            Statement::Truncate(truncate) => self.truncate(truncate).await,
-            Statement::Lock(lock) => self.lock_tables(lock).await,
-            Statement::Comment {
-                object_type,
-                object_name,
-                comment,
-                ..
-            } => self.comment(*object_type, object_name, comment.clone()).await,
-            statement => Err(SqlError::unsupported(verb(statement))),
+        let mut filled = None;
+        match self.command {
+            Command::AlterDatabase(alter) => self.alter_database(alter).await?,
+            Command::AlterDefaultPrivileges(alter) => self.change_defaults(alter)?,
+            Command::AlterFunction(alter) => self.alter_function(alter)?,
+            Command::AlterRole(alter) => self.alter_role(alter)?,
+            Command::AlterRoleSetting(alter) => self.alter_role_setting(alter)?,
+            Command::AlterSchema(alter) => self.alter_schema(alter)?,
+            Command::AlterSequence(alter) => self.alter_sequence(alter).await?,
+            Command::AlterTable(alter) => self.alter_table(alter).await?,
+            Command::AlterType(alter) => self.alter_user_type(alter)?,
+            Command::Comment(comment) => self.comment(comment)?,
+            Command::CreateDatabase(create) => self.create_database(create).await?,
+            Command::CreateDomain(create) => self.create_domain(create).await?,
+            Command::CreateExtension(create) => self.create_extension(create)?,
+            Command::CreateFunction(create) => self.create_function(create).await?,
+            Command::CreateIndex(create) => self.create_index(create).await?,
+            Command::CreateMaterializedView(create) => filled = self.create_materialized(create).await?,
+            Command::CreateRole(create) => self.create_role(create).await?,
+            Command::CreateSchema(create) => self.create_schema(create).await?,
+            Command::CreateSequence(create) => self.create_sequence(create).await?,
+            Command::CreateTable(create) => self.create_table(create).await?,
+            Command::CreateTableAs(create) => filled = self.create_table_as(create).await?,
+            Command::CreateType(create) => self.create_type(create).await?,
+            Command::CreateView(create) => self.create_view(create).await?,
+            Command::Drop(drop) => self.drop_objects(drop).await?,
+            Command::DropDatabase(drop) => self.drop_database(drop).await?,
+            Command::DropFunction(drop) => self.drop_functions(drop).await?,
+            Command::DropIndex(drop) => self.drop_indexes(drop).await?,
+            Command::DropOwned(roles) => self.drop_owned(roles)?,
+            Command::DropRole(drop) => self.drop_roles(drop)?,
+            Command::Grant(grant) => self.grant(grant)?,
+            Command::GrantRole(grant) => self.change_members(grant)?,
+            Command::Lock(lock) => self.lock_tables(lock).await?,
+            Command::ReassignOwned(reassign) => self.reassign_owned(reassign)?,
+            Command::Refresh(refresh) => self.refresh(refresh).await?,
+            Command::RenameIndex(rename) => self.rename_index(rename)?,
+            Command::Truncate(truncate) => self.truncate(truncate).await?,
         }
+        // A statement that fills a new table reports its rows as a query does.
+        Ok(match filled {
+            Some(count) => Tag::Count(Verb::Select, count),
+            None => Tag::Text(self.command.tag()),
+        })
     }
 
     fn catalog(&self) -> &Catalog {
@@ -397,6 +325,11 @@ impl<'a> Ddl<'a> {
         }
     }
 
+    /// As [`Self::new_owner`], of a role that a statement names.
+    fn new_owner_of(&self, role: &RoleSpec) -> SqlResult<u32> {
+        self.new_owner(&self.role_name(role))
+    }
+
     fn relation_by_id(&self, id: u32) -> SqlResult<&Arc<Relation>> {
         self.catalog().relations.get(&id).ok_or_else(|| {
             SqlError::new(
@@ -405,11 +338,4 @@ impl<'a> Ddl<'a> {
             )
         })
     }
-}
-
-/// First words of a statement, for messages.
-fn verb(statement: &Statement) -> String {
-    let text = statement.to_string();
-    let words: Vec<&str> = text.split_whitespace().take(2).collect();
-    words.join(" ").to_uppercase()
 }

@@ -10,59 +10,13 @@ use super::create_index::{distinct_label, expression_label};
 use super::names::position;
 use super::sequence::SequenceBuilder;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexKey, IndexSource, Relation, RelationKind, acl};
+use crate::parse::ddl::LikeOptions;
 use crate::{SqlError, SqlResult, SqlState, parse};
-
-/// What INCLUDING asks for.
-#[derive(Clone, Copy, Default)]
-struct Options {
-    comments: bool,
-    constraints: bool,
-    defaults: bool,
-    generated: bool,
-    identity: bool,
-    indexes: bool,
-}
-
-impl Options {
-    fn read(list: &[(bool, String)]) -> SqlResult<Self> {
-        let mut options = Self::default();
-        for (value, name) in list {
-            let value = *value;
-            match name.as_str() {
-                "comments" => options.comments = value,
-                "constraints" => options.constraints = value,
-                "defaults" => options.defaults = value,
-                "generated" => options.generated = value,
-                "identity" => options.identity = value,
-                "indexes" => options.indexes = value,
-                // Nothing is kept of these.
-                "statistics" | "storage" | "compression" => {}
-                "all" => {
-                    options = Self {
-                        comments: value,
-                        constraints: value,
-                        defaults: value,
-                        generated: value,
-                        identity: value,
-                        indexes: value,
-                    };
-                }
-                other => {
-                    return Err(SqlError::new(
-                        SqlState::SYNTAX_ERROR,
-                        format!("syntax error at or near \"{}\"", other.to_uppercase()),
-                    ));
-                }
-            }
-        }
-        Ok(options)
-    }
-}
 
 /// A source whose constraints and indexes are still to be copied.
 pub(super) struct Like {
     source: Arc<Relation>,
-    options: Options,
+    options: LikeOptions,
     /// Position in the source → position in the new table.
     places: HashMap<u16, u16>,
 }
@@ -70,7 +24,7 @@ pub(super) struct Like {
 impl Like {
     /// A partition's parent, whose indexes it has.
     pub(super) fn parent(source: Arc<Relation>, places: HashMap<u16, u16>) -> Like {
-        let options = Options::default();
+        let options = LikeOptions::default();
         Like {
             source,
             options,
@@ -85,9 +39,8 @@ impl Ddl<'_> {
         &self,
         table: &mut Relation,
         name: &ObjectName,
-        options: &[(bool, String)],
+        options: LikeOptions,
     ) -> SqlResult<Like> {
-        let options = Options::read(options)?;
         let source = self.find(name).map_err(|error| error.at(position(name)))?.clone();
         if source.kind == RelationKind::Sequence {
             return Err(SqlError::new(

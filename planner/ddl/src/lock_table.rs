@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{Lock, LockTableMode};
 use txn::{LockName, LockRequest, LockWait, Mode};
 
 use super::Ddl;
 use crate::catalog::acl::{self, Privileges};
 use crate::catalog::{Relation, RelationKind};
-use crate::statement::Tag;
+use crate::parse::ddl::{Lock, LockMode};
 use crate::{SqlError, SqlResult, SqlState, stored};
 
 impl Ddl<'_> {
-    pub(super) async fn lock_tables(&self, lock: &Lock) -> SqlResult<Tag> {
-        let mode = lock.lock_mode.as_ref().map_or(Mode::AccessExclusive, mode_of);
+    pub(super) async fn lock_tables(&self, lock: &Lock) -> SqlResult<()> {
+        let mode = mode_of(lock.mode);
         for target in &lock.tables {
             let relation = self.find(&target.name)?.clone();
             for table in self.tables_below(relation, self.owner(), privileges_for(mode))? {
@@ -27,7 +26,7 @@ impl Ddl<'_> {
                 }
             }
         }
-        Ok(Tag::Text("LOCK TABLE"))
+        Ok(())
     }
 
     /// A table itself; of a view, the tables it reads, as PostgreSQL locks them too. 42501 if a role has none of the wanted
@@ -88,15 +87,15 @@ fn privileges_for(mode: Mode) -> Privileges {
     }
 }
 
-fn mode_of(mode: &LockTableMode) -> Mode {
+fn mode_of(mode: LockMode) -> Mode {
     match mode {
-        LockTableMode::AccessShare => Mode::AccessShare,
-        LockTableMode::RowShare => Mode::RowShare,
-        LockTableMode::RowExclusive => Mode::RowExclusive,
-        LockTableMode::ShareUpdateExclusive => Mode::ShareUpdateExclusive,
-        LockTableMode::Share => Mode::TableShare,
-        LockTableMode::ShareRowExclusive => Mode::ShareRowExclusive,
-        LockTableMode::Exclusive => Mode::TableExclusive,
-        LockTableMode::AccessExclusive => Mode::AccessExclusive,
+        LockMode::AccessShare => Mode::AccessShare,
+        LockMode::RowShare => Mode::RowShare,
+        LockMode::RowExclusive => Mode::RowExclusive,
+        LockMode::ShareUpdateExclusive => Mode::ShareUpdateExclusive,
+        LockMode::Share => Mode::TableShare,
+        LockMode::ShareRowExclusive => Mode::ShareRowExclusive,
+        LockMode::Exclusive => Mode::TableExclusive,
+        LockMode::AccessExclusive => Mode::AccessExclusive,
     }
 }

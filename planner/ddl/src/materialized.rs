@@ -3,28 +3,22 @@
 //! One is a table with the text of its query, so that indexes, scans, locks and storage know of nothing else. Only REFRESH
 //! changes its rows.
 
-use sqlparser::ast::{CreateTableOptions, CreateView, ObjectName, SqlOption};
 use txn::Mode;
 
 use super::Ddl;
 use super::names::fold;
+use super::storage_parameters::{self, Holder};
 use crate::bind::Binder;
 use crate::catalog::Relation;
 use crate::modify::deferred::check_unused;
-use crate::statement::{Tag, Verb};
+use crate::parse::ddl::{CreateMaterializedView, Refresh};
 use crate::{SqlError, SqlResult, SqlState, parse};
 
 impl Ddl<'_> {
-    /// CREATE MATERIALIZED VIEW
-    pub(super) async fn create_materialized(&self, create: &CreateView) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE MATERIALIZED VIEW");
-        if create.or_replace || create.temporary {
-            return Err(SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                "syntax error at or near \"MATERIALIZED\"",
-            ));
-        }
-        let is_empty = without_data(&create.options)?;
+    /// CREATE MATERIALIZED VIEW. Returns the number of rows if the view was filled.
+    pub(super) async fn create_materialized(&self, create: &CreateMaterializedView) -> SqlResult<Option<u64>> {
+        storage_parameters::check(Holder::Table, &create.parameters)?;
+        let is_empty = !create.with_data;
         let (bound, query) = self.bind_to_store(&create.query)?;
         if bound.rel.modifies() {
             return Err(SqlError::new(
@@ -40,26 +34,27 @@ impl Ddl<'_> {
         }
         let (schema, name) = self.target(&create.name)?;
         if !self.check_free(schema.id, &name, create.if_not_exists)? {
-            return Ok(TAG);
+            return Ok(None);
         }
-        let names: Vec<String> = create.columns.iter().map(|column| fold(&column.name)).collect();
+        let names: Vec<String> = create.columns.iter().map(fold).collect();
         let mut table = self.table_of(schema, name, &bound, &names).await?;
         self.keep_read(&query.relations).await?;
         table.view = Some(query.text);
         table.is_unpopulated = is_empty;
         self.put_relation(&table)?;
         if is_empty {
-            return Ok(TAG);
+            return Ok(None);
         }
         let ids: Vec<_> = bound.columns.iter().map(|column| column.id).collect();
         let count = self.planner.fill_table(self.context, &table, &bound.rel, &ids).await?;
-        Ok(Tag::Count(Verb::Select, count))
+        Ok(Some(count))
     }
 
     /// REFRESH MATERIALIZED VIEW. CONCURRENTLY asks for what PostgreSQL asks for, and waits for readers none the less: they see
     /// the old rows or the new ones, never both.
-    pub(super) async fn refresh(&self, name: &ObjectName, concurrently: bool, is_empty: bool) -> SqlResult<Tag> {
-        let found = self.find(name)?.clone();
+    pub(super) async fn refresh(&self, refresh: &Refresh) -> SqlResult<()> {
+        let is_empty = !refresh.with_data;
+        let found = self.find(&refresh.name)?.clone();
         if !found.is_materialized() {
             return Err(SqlError::new(
                 SqlState::FEATURE_NOT_SUPPORTED,
@@ -67,7 +62,7 @@ impl Ddl<'_> {
             ));
         }
         self.check_owner(&found)?;
-        if concurrently {
+        if refresh.concurrently {
             self.check_concurrent_refresh(&found, is_empty)?;
         }
         self.lock_table(&found, Mode::AccessExclusive).await?;
@@ -89,7 +84,7 @@ impl Ddl<'_> {
                 self.planner.fill_table(self.context, &table, &query.rel, &ids).await?;
             }
         }
-        Ok(Tag::Text("REFRESH MATERIALIZED VIEW"))
+        Ok(())
     }
 
     fn check_concurrent_refresh(&self, view: &Relation, is_empty: bool) -> SqlResult<()> {
@@ -125,21 +120,5 @@ impl Ddl<'_> {
             .hint("Create a unique index with no WHERE clause on one or more columns of the materialized view."));
         }
         Ok(())
-    }
-}
-
-/// WITH NO DATA, which is read as an option (see `parse::arrange`).
-fn without_data(options: &CreateTableOptions) -> SqlResult<bool> {
-    let (CreateTableOptions::With(options)
-    | CreateTableOptions::Options(options)
-    | CreateTableOptions::Plain(options)
-    | CreateTableOptions::TableProperties(options)) = options
-    else {
-        return Ok(false);
-    };
-    match options.as_slice() {
-        [] => Ok(false),
-        [SqlOption::KeyValue { key, .. }] if fold(key) == parse::NO_DATA => Ok(true),
-        _ => Err(SqlError::unsupported("storage parameters of a materialized view")),
     }
 }

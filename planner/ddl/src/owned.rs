@@ -1,51 +1,22 @@
 //! REASSIGN OWNED and DROP OWNED: what a role has is handed on, or taken from it, before it is dropped.
 
-use sqlparser::ast::{AlterRoleOperation, Expr, SetConfigValue};
-
 use super::Ddl;
-use super::names::parts;
 use crate::catalog::acl::{self, Acl};
 use crate::catalog::registry::Object;
 use crate::catalog::{Database, Relation, RelationKind, Routine, Schema, UserType};
-use crate::parse::roles::REASSIGN;
-use crate::statement::Tag;
+use crate::parse::ddl::{ReassignOwned, RoleSpec};
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
-    /// Both are read as a setting: `ALTER ROLE owned SET reassign.a.b TO 'c'` (see `parse::roles`).
-    pub(super) fn change_owned(&self, operation: &AlterRoleOperation) -> SqlResult<Tag> {
-        let AlterRoleOperation::Set {
-            config_name,
-            config_value: SetConfigValue::Value(Expr::Value(target)),
-            ..
-        } = operation
-        else {
-            return Err(SqlError::unsupported("this form of DROP OWNED"));
-        };
-        let names = parts(config_name)?;
-        let (what, names) = names.split_first().ok_or_else(|| SqlError::unsupported("DROP OWNED"))?;
-        let is_reassigned = what == REASSIGN;
-        let mut old = Vec::with_capacity(names.len());
-        for name in names {
-            let role = self.role_meant(name)?;
-            if !self.has_role(role) {
-                let what = if is_reassigned { "reassign" } else { "drop" };
-                let message = format!("permission denied to {what} objects");
-                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-            }
-            old.push(role);
-        }
-        if !is_reassigned {
-            self.revoke_all(&old)?;
-            return Ok(Tag::Text("DROP OWNED"));
-        }
-        let new = self.role_meant(&target.value.clone().into_string().unwrap_or_default())?;
-        if !self.has_role(new) {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "permission denied to reassign objects",
-            ));
-        }
+    pub(super) fn drop_owned(&self, roles: &[RoleSpec]) -> SqlResult<()> {
+        let roles = roles.iter().map(|role| self.held_role(role, "drop"));
+        self.revoke_all(&roles.collect::<SqlResult<Vec<_>>>()?)
+    }
+
+    pub(super) fn reassign_owned(&self, reassign: &ReassignOwned) -> SqlResult<()> {
+        let old = reassign.old.iter().map(|role| self.held_role(role, "reassign"));
+        let old = old.collect::<SqlResult<Vec<_>>>()?;
+        let new = self.held_role(&reassign.new, "reassign")?;
         self.for_each_guarded(|_, owner, acl| {
             let is_theirs = old.contains(owner);
             if is_theirs {
@@ -53,7 +24,7 @@ impl Ddl<'_> {
             }
             Ok(is_theirs)
         })?;
-        Ok(Tag::Text("REASSIGN OWNED"))
+        Ok(())
     }
 
     /// Takes away what roles were granted here, and what they make others begin with.
@@ -147,10 +118,13 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    fn role_meant(&self, name: &str) -> SqlResult<u32> {
-        match name {
-            "current_user" | "current_role" | "session_user" => Ok(self.owner()),
-            name => self.role_id(name),
+    /// A role whose rights the current one needs to `drop` or `reassign` objects.
+    fn held_role(&self, role: &RoleSpec, verb: &str) -> SqlResult<u32> {
+        let role = self.role_id(&self.role_name(role))?;
+        if !self.has_role(role) {
+            let message = format!("permission denied to {verb} objects");
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }
+        Ok(role)
     }
 }

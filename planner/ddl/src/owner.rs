@@ -1,24 +1,16 @@
-//! Owners of schemas, types and domains; names of schemas.
-
-use sqlparser::ast::{AlterSchema, AlterSchemaOperation, ObjectName, Owner};
+//! ALTER SCHEMA.
 
 use super::Ddl;
 use super::names::fold;
 use crate::catalog::registry::Object;
-use crate::catalog::{Relation, RelationKind, Schema, UserType, UserTypeKind, acl};
-use crate::statement::Tag;
+use crate::catalog::{Relation, Schema, UserType, acl};
+use crate::parse::ddl::{AlterSchema, SchemaChange};
 use crate::{SqlError, SqlResult, SqlState, stored};
 
 impl Ddl<'_> {
     /// OWNER TO, RENAME TO
-    pub(super) fn alter_schema(&self, alter: &AlterSchema) -> SqlResult<Tag> {
-        let name = alter
-            .name
-            .0
-            .last()
-            .and_then(|part| part.as_ident())
-            .map(fold)
-            .unwrap_or_default();
+    pub(super) fn alter_schema(&self, alter: &AlterSchema) -> SqlResult<()> {
+        let name = fold(&alter.name);
         let database = self.catalog().session_database(&*self.context.session);
         let found = self.catalog().schema(database, &name).cloned();
         let mut schema = found.ok_or_else(|| {
@@ -35,43 +27,28 @@ impl Ddl<'_> {
         }
         self.check_owned(schema.owner, "schema", &name)?;
         self.check_in_database(acl::CREATE)?;
-        for operation in &alter.operations {
-            match operation {
-                AlterSchemaOperation::OwnerTo { owner } => {
-                    let owner = match owner {
-                        Owner::Ident(role) => self.new_owner(&fold(role))?,
-                        _ => self.owner(),
-                    };
-                    acl::give(&mut schema.owner, schema.acl.as_mut(), owner);
+        match &alter.change {
+            SchemaChange::OwnerTo(role) => acl::give(&mut schema.owner, schema.acl.as_mut(), self.new_owner_of(role)?),
+            SchemaChange::RenameTo(new) => {
+                let new = fold(new);
+                if self.catalog().schema(database, &new).is_some() {
+                    return Err(SqlError::new(
+                        SqlState::DUPLICATE_SCHEMA,
+                        format!("schema \"{new}\" already exists"),
+                    ));
                 }
-                AlterSchemaOperation::Rename { name: new } => {
-                    let new = new
-                        .0
-                        .last()
-                        .and_then(|part| part.as_ident())
-                        .map(fold)
-                        .unwrap_or_default();
-                    if self.catalog().schema(database, &new).is_some() {
-                        return Err(SqlError::new(
-                            SqlState::DUPLICATE_SCHEMA,
-                            format!("schema \"{new}\" already exists"),
-                        ));
-                    }
-                    if new.starts_with("pg_") {
-                        return Err(SqlError::new(
-                            SqlState::RESERVED_NAME,
-                            format!("unacceptable schema name \"{new}\""),
-                        )
-                        .detail("The prefix \"pg_\" is reserved for system schemas."));
-                    }
-                    self.rename_schema(&schema, &new)?;
-                    schema.name = new;
+                if new.starts_with("pg_") {
+                    return Err(
+                        SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{new}\""))
+                            .detail("The prefix \"pg_\" is reserved for system schemas."),
+                    );
                 }
-                other => return Err(SqlError::unsupported(format!("ALTER SCHEMA {other}"))),
+                self.rename_schema(&schema, &new)?;
+                schema.name = new;
             }
         }
         self.put(Object::Schema(schema))?;
-        Ok(Tag::Text("ALTER SCHEMA"))
+        Ok(())
     }
 
     /// Writes a schema's new name wherever the old one is stored. What names it another way refuses it.
@@ -108,42 +85,5 @@ impl Ddl<'_> {
             }
         }
         Ok(())
-    }
-
-    /// ALTER TYPE, ALTER DOMAIN … OWNER TO
-    pub(super) fn alter_type_owner(&self, name: &ObjectName, role: &str) -> SqlResult<Tag> {
-        let (schema, name) = self.split(name)?;
-        let session = &*self.context.session;
-        if let Some(found) = self.catalog().user_type(session, schema.as_deref(), &name) {
-            self.check_owned(found.owner, "type", &name)?;
-            let tag = match found.kind {
-                UserTypeKind::Domain(_) => "ALTER DOMAIN",
-                UserTypeKind::Enum { .. } => "ALTER TYPE",
-            };
-            let owner = self.new_owner(role)?;
-            self.check_taker((found.owner, owner), found.schema)?;
-            self.put(Object::Type(UserType {
-                owner,
-                ..UserType::clone(found)
-            }))?;
-            return Ok(Tag::Text(tag));
-        }
-        let relation = self.catalog().relation(session, schema.as_deref(), &name);
-        match relation.filter(|relation| relation.kind == RelationKind::Composite) {
-            Some(found) => {
-                self.check_owner(found)?;
-                let owner = self.new_owner(role)?;
-                self.check_taker((found.owner, owner), found.schema)?;
-                self.put_relation(&Relation {
-                    owner,
-                    ..Relation::clone(found)
-                })?;
-                Ok(Tag::Text("ALTER TYPE"))
-            }
-            None => Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("type \"{name}\" does not exist"),
-            )),
-        }
     }
 }

@@ -2,39 +2,29 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{CreateTable, ObjectName};
+use sqlparser::ast::ObjectName;
 use txn::Mode;
 
 use super::Ddl;
 use crate::catalog::{BoundText, Catalog, ConstraintKind, Origin, Relation};
 use crate::eval::EvalContext;
 use crate::modify::violation::name_table;
-use crate::parse::family::Change;
-use crate::statement::Tag;
+use crate::parse::ddl::{HierarchyChange, PartitionBound};
 use crate::{SqlError, SqlResult, SqlState};
 use planner_binder::partition::routing::decode;
 use planner_binder::partition::{Bounds, Mapping, Routing};
 
 impl Ddl<'_> {
-    pub(super) async fn change_family(
-        &self,
-        change: Change,
-        name: &ObjectName,
-        create: &CreateTable,
-    ) -> SqlResult<Tag> {
+    pub(super) async fn change_hierarchy(&self, table: &ObjectName, change: &HierarchyChange) -> SqlResult<()> {
         match change {
-            Change::Attach => self.attach_partition(name, create).await?,
-            Change::Detach => self.detach_partition(name, create).await?,
-            Change::Inherit => self.inherit(name, create).await?,
-            Change::NoInherit => self.disinherit(name, create).await?,
+            HierarchyChange::Attach(partition, bound) => self.attach_partition(table, partition, bound).await,
+            HierarchyChange::Detach(partition) => self.detach_partition(table, partition).await,
+            HierarchyChange::Inherit(parent) => self.inherit(table, parent).await,
+            HierarchyChange::NoInherit(parent) => self.disinherit(table, parent).await,
         }
-        Ok(Tag::Text("ALTER TABLE"))
     }
 
-    async fn attach_partition(&self, name: &ObjectName, create: &CreateTable) -> SqlResult<()> {
-        let Some(parent) = &create.partition_of else {
-            return Ok(());
-        };
+    async fn attach_partition(&self, parent: &ObjectName, name: &ObjectName, values: &PartitionBound) -> SqlResult<()> {
         let found = self.find_table_of_alter(parent)?;
         if !found.is_partitioned() {
             return Err(SqlError::new(
@@ -93,9 +83,7 @@ impl Ddl<'_> {
             .detail("The new partition may contain only the columns present in parent."));
         }
         self.adopt_columns(&mut table, &parent)?;
-        let Some(values) = &create.for_values else {
-            return Ok(());
-        };
+
         let bound = self.read_bound(&parent, &table.name, values)?;
         self.check_bound(&parent, &table, &bound).await?;
         self.check_rows_of_partition(&parent, &table, &bound).await?;
@@ -226,10 +214,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn detach_partition(&self, name: &ObjectName, create: &CreateTable) -> SqlResult<()> {
-        let Some(parent) = &create.partition_of else {
-            return Ok(());
-        };
+    async fn detach_partition(&self, parent: &ObjectName, name: &ObjectName) -> SqlResult<()> {
         let parent = self.find_table_of_alter(parent)?;
         if !parent.is_partitioned() {
             return Err(SqlError::new(
@@ -303,11 +288,9 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn inherit(&self, name: &ObjectName, create: &CreateTable) -> SqlResult<()> {
+    async fn inherit(&self, name: &ObjectName, parent: &ObjectName) -> SqlResult<()> {
         let found = self.find_table_of_alter(name)?;
-        let Some(parent) = create.inherits.iter().flatten().next() else {
-            return Ok(());
-        };
+
         let parent = self.inheritable(parent)?;
         if found.is_partition() || found.is_partitioned() {
             let what = if found.is_partition() {
@@ -341,11 +324,9 @@ impl Ddl<'_> {
         self.put_relation(&parent)
     }
 
-    async fn disinherit(&self, name: &ObjectName, create: &CreateTable) -> SqlResult<()> {
+    async fn disinherit(&self, name: &ObjectName, parent: &ObjectName) -> SqlResult<()> {
         let found = self.find_table_of_alter(name)?;
-        let Some(parent) = create.inherits.iter().flatten().next() else {
-            return Ok(());
-        };
+
         let parent = self.find(parent)?.clone();
         if found.is_partition() {
             return Err(SqlError::new(

@@ -1,6 +1,6 @@
 //! Partition keys and bounds as DDL writes them: read, checked against their neighbours and the rows that exist.
 
-use sqlparser::ast::{Expr, ForValues, FunctionArg, FunctionArgExpr, FunctionArguments, PartitionBoundValue};
+use sqlparser::ast::Expr;
 use txn::Mode;
 
 use super::Ddl;
@@ -13,6 +13,7 @@ use crate::eval::EvalContext;
 use crate::eval::session::FixedSession;
 use crate::modify::program::row_program;
 use crate::modify::violation::name_table;
+use crate::parse::ddl::{PartitionBound, PartitionBy, RangeValue};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type, stored, types};
 use planner_binder::partition::bounds::Bound;
@@ -23,16 +24,9 @@ use planner_binder::partition::{Bounds, Mapping, Routing};
 const KEY_PARTS_MAX: usize = 32;
 
 impl Ddl<'_> {
-    /// PARTITION BY, which the parser reads as a call.
-    pub(super) fn partition_key(&self, table: &Relation, by: &Expr) -> SqlResult<PartitionKey> {
-        let syntax = || SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{by}\""));
-        let Expr::Function(function) = by else {
-            return Err(syntax());
-        };
-        let FunctionArguments::List(list) = &function.args else {
-            return Err(syntax());
-        };
-        let name = function.name.to_string().to_lowercase();
+    /// PARTITION BY
+    pub(super) fn partition_key(&self, table: &Relation, by: &PartitionBy) -> SqlResult<PartitionKey> {
+        let name = fold(&by.strategy).to_lowercase();
         let strategy = match name.as_str() {
             "range" => Strategy::Range,
             "list" => Strategy::List,
@@ -44,23 +38,20 @@ impl Ddl<'_> {
                 ));
             }
         };
-        if strategy == Strategy::List && list.args.len() > 1 {
+        if strategy == Strategy::List && by.keys.len() > 1 {
             return Err(SqlError::new(
                 SqlState::INVALID_OBJECT_DEFINITION,
                 "cannot use \"list\" partition strategy with more than one column",
             ));
         }
-        if list.args.len() > KEY_PARTS_MAX {
+        if by.keys.len() > KEY_PARTS_MAX {
             return Err(SqlError::new(
                 SqlState::TOO_MANY_COLUMNS,
                 format!("cannot partition using more than {KEY_PARTS_MAX} columns"),
             ));
         }
-        let mut parts = Vec::with_capacity(list.args.len());
-        for arg in &list.args {
-            let FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) = arg else {
-                return Err(syntax());
-            };
+        let mut parts = Vec::with_capacity(by.keys.len());
+        for expr in &by.keys {
             parts.push(self.partition_key_part(table, expr)?);
         }
         if strategy != Strategy::Hash && parts.iter().any(|part| types::user::is_enum(part.ty.oid)) {
@@ -135,7 +126,7 @@ impl Ddl<'_> {
     }
 
     /// FOR VALUES for a partition of a table.
-    pub(super) fn read_bound(&self, parent: &Relation, name: &str, values: &ForValues) -> SqlResult<BoundText> {
+    pub(super) fn read_bound(&self, parent: &Relation, name: &str, values: &PartitionBound) -> SqlResult<BoundText> {
         let Some(key) = &parent.family.key else {
             return Err(SqlError::new(
                 SqlState::INVALID_OBJECT_DEFINITION,
@@ -144,14 +135,11 @@ impl Ddl<'_> {
         };
         let invalid = |message: &str| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message.to_string()));
         let bound = match (values, key.strategy) {
-            (ForValues::Default, Strategy::Hash) => {
+            (PartitionBound::Default, Strategy::Hash) => {
                 return invalid("a hash-partitioned table may not have a default partition");
             }
-            (ForValues::Default, _) => BoundText::Default,
-            (ForValues::With { modulus, remainder }, Strategy::Hash) => {
-                let (Ok(modulus), Ok(remainder)) = (u32::try_from(*modulus), u32::try_from(*remainder)) else {
-                    return invalid("modulus for hash partition must be an integer value greater than zero");
-                };
+            (PartitionBound::Default, _) => BoundText::Default,
+            (&PartitionBound::Hash { modulus, remainder }, Strategy::Hash) => {
                 if modulus == 0 {
                     return invalid("modulus for hash partition must be an integer value greater than zero");
                 }
@@ -160,7 +148,7 @@ impl Ddl<'_> {
                 }
                 BoundText::Hash { modulus, remainder }
             }
-            (ForValues::In(values), Strategy::List) => {
+            (PartitionBound::List(values), Strategy::List) => {
                 let mut listed: Vec<Option<String>> = Vec::with_capacity(values.len());
                 for value in values {
                     let value = self.bound_value(parent, key, 0, value)?;
@@ -171,7 +159,7 @@ impl Ddl<'_> {
                 }
                 BoundText::List(listed)
             }
-            (ForValues::From { from, to }, Strategy::Range) => {
+            (PartitionBound::Range { from, to }, Strategy::Range) => {
                 if from.len() != key.parts.len() {
                     return invalid("FROM must specify exactly one value per partitioning column");
                 }
@@ -215,13 +203,13 @@ impl Ddl<'_> {
         Ok(bound)
     }
 
-    fn edge(&self, parent: &Relation, key: &PartitionKey, edge: &[PartitionBoundValue]) -> SqlResult<Vec<EdgeText>> {
+    fn edge(&self, parent: &Relation, key: &PartitionKey, edge: &[RangeValue]) -> SqlResult<Vec<EdgeText>> {
         let mut read = Vec::with_capacity(edge.len());
         for (at, value) in edge.iter().enumerate() {
             read.push(match value {
-                PartitionBoundValue::MinValue => EdgeText::Min,
-                PartitionBoundValue::MaxValue => EdgeText::Max,
-                PartitionBoundValue::Expr(expr) => match self.bound_value(parent, key, at, expr)? {
+                RangeValue::Min => EdgeText::Min,
+                RangeValue::Max => EdgeText::Max,
+                RangeValue::Value(expr) => match self.bound_value(parent, key, at, expr)? {
                     Some(text) => EdgeText::Value(text),
                     None => {
                         return Err(SqlError::new(

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{AlterColumnOperation, AlterTable, AlterTableOperation, DropBehavior, Ident, TableConstraint};
+use sqlparser::ast::Ident;
 use txn::Mode;
 
 use super::Ddl;
@@ -13,12 +13,13 @@ use super::column_type::NewType;
 use super::inherit::inherited;
 use super::names::fold;
 use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, PartitionKeyPart, Relation};
+use crate::parse::ddl::{AlterTable, AlterTableAction, ColumnChange, TableConstraint};
 use crate::{SqlError, SqlResult, SqlState};
 use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
     /// Refuses what may be done to the parent only.
-    pub(super) fn check_inherited(&self, table: &Relation, operation: &AlterTableOperation) -> SqlResult<()> {
+    pub(super) fn check_inherited(&self, table: &Relation, operation: &AlterTableAction) -> SqlResult<()> {
         let refuse = |message: String| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
         let is_inherited = |name: &Ident| {
             let name = fold(name);
@@ -26,22 +27,17 @@ impl Ddl<'_> {
             column.is_some_and(|(_, column)| column.origin.inherited > 0)
         };
         match operation {
-            AlterTableOperation::AddColumn { .. } if table.is_partition() => Err(SqlError::new(
+            AlterTableAction::AddColumn { .. } if table.is_partition() => Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 "cannot add column to a partition",
             )),
-            AlterTableOperation::DropColumn { column_names, .. } => {
-                for name in column_names {
-                    if is_inherited(name) {
-                        return refuse(format!("cannot drop inherited column \"{}\"", fold(name)));
-                    }
-                }
-                Ok(())
+            AlterTableAction::DropColumn { name, .. } if is_inherited(name) => {
+                refuse(format!("cannot drop inherited column \"{}\"", fold(name)))
             }
-            AlterTableOperation::RenameColumn { old_column_name, .. } if is_inherited(old_column_name) => {
-                refuse(format!("cannot rename inherited column \"{}\"", fold(old_column_name)))
+            AlterTableAction::RenameColumn { old, .. } if is_inherited(old) => {
+                refuse(format!("cannot rename inherited column \"{}\"", fold(old)))
             }
-            AlterTableOperation::DropConstraint { name, .. } => {
+            AlterTableAction::DropConstraint { name, .. } => {
                 let name = fold(name);
                 let found = table.constraints.iter().find(|constraint| constraint.name == name);
                 match found.is_some_and(|constraint| constraint.origin.inherited > 0) {
@@ -52,17 +48,17 @@ impl Ddl<'_> {
                     false => Ok(()),
                 }
             }
-            AlterTableOperation::AlterColumn { column_name, op } => match op {
-                AlterColumnOperation::SetDataType { .. } if is_inherited(column_name) => {
-                    refuse(format!("cannot alter inherited column \"{}\"", fold(column_name)))
+            AlterTableAction::AlterColumn { name, change } => match change {
+                ColumnChange::SetType { .. } if is_inherited(name) => {
+                    refuse(format!("cannot alter inherited column \"{}\"", fold(name)))
                 }
-                AlterColumnOperation::DropNotNull if table.is_partition() => {
+                ColumnChange::DropNotNull if table.is_partition() => {
                     let parent = table
                         .family
                         .parents
                         .first()
                         .and_then(|id| self.catalog().relations.get(id));
-                    let name = fold(column_name);
+                    let name = fold(name);
                     let demanded = parent.and_then(|parent| {
                         let column = parent.live_columns().find(|(_, column)| column.name == name);
                         column.map(|(_, column)| column.not_null)
@@ -105,17 +101,17 @@ impl Ddl<'_> {
         alter: &AlterTable,
         done: &mut Vec<u32>,
     ) -> SqlResult<()> {
-        let is_own_matter = |operation: &AlterTableOperation| {
+        let is_own_matter = |operation: &AlterTableAction| {
             matches!(
                 operation,
-                AlterTableOperation::RenameTable { .. } | AlterTableOperation::OwnerTo { .. }
+                AlterTableAction::RenameTo(_) | AlterTableAction::SetSchema(_) | AlterTableAction::OwnerTo(_)
             )
         };
         for child in self.catalog().children_of(old.id).to_vec() {
             // It may be a child of several.
             let Some(before) = self.so_far(child) else { continue };
             // What reaches a child is for its owner to change, too.
-            if !alter.operations.iter().all(is_own_matter) {
+            if !alter.actions.iter().all(is_own_matter) {
                 self.check_owner(&before)?;
             }
             self.lock_table(&before, Mode::AccessExclusive).await?;
@@ -399,7 +395,7 @@ impl Ddl<'_> {
 }
 
 /// Refuses to do to a parent only what its children have to follow.
-pub(super) fn check_only(table: &Relation, operation: &AlterTableOperation) -> SqlResult<()> {
+pub(super) fn check_only(table: &Relation, operation: &AlterTableAction) -> SqlResult<()> {
     let is_inherited = |name: &Ident| {
         let name = fold(name);
         let is_check = |known: &Constraint| matches!(known.kind, ConstraintKind::Check { .. });
@@ -407,25 +403,24 @@ pub(super) fn check_only(table: &Relation, operation: &AlterTableOperation) -> S
         checks.any(|known| known.name == name && !known.origin.no_inherit)
     };
     let message = match operation {
-        AlterTableOperation::AddColumn { .. } => "column must be added to child tables too".to_owned(),
-        AlterTableOperation::AddConstraint {
+        AlterTableAction::AddColumn { .. } => "column must be added to child tables too".to_owned(),
+        AlterTableAction::AddConstraint {
             constraint: TableConstraint::Check(check),
             ..
         } if !check.no_inherit => "constraint must be added to child tables too".to_owned(),
-        AlterTableOperation::RenameColumn { old_column_name, .. } => format!(
-            "inherited column \"{}\" must be renamed in child tables too",
-            fold(old_column_name)
-        ),
-        AlterTableOperation::RenameConstraint { old_name, .. } if is_inherited(old_name) => format!(
+        AlterTableAction::RenameColumn { old, .. } => {
+            format!("inherited column \"{}\" must be renamed in child tables too", fold(old))
+        }
+        AlterTableAction::RenameConstraint { old, .. } if is_inherited(old) => format!(
             "inherited constraint \"{}\" must be renamed in child tables too",
-            fold(old_name)
+            fold(old)
         ),
-        AlterTableOperation::AlterColumn {
-            column_name,
-            op: AlterColumnOperation::SetDataType { .. },
+        AlterTableAction::AlterColumn {
+            name,
+            change: ColumnChange::SetType { .. },
         } => format!(
             "type of inherited column \"{}\" must be changed in child tables too",
-            fold(column_name)
+            fold(name)
         ),
         _ => return Ok(()),
     };
@@ -434,39 +429,32 @@ pub(super) fn check_only(table: &Relation, operation: &AlterTableOperation) -> S
 
 /// Whether a statement drops anything with CASCADE.
 fn is_cascade(alter: &AlterTable) -> bool {
-    alter.operations.iter().any(|operation| match operation {
-        AlterTableOperation::DropColumn { drop_behavior, .. }
-        | AlterTableOperation::DropConstraint { drop_behavior, .. } => *drop_behavior == Some(DropBehavior::Cascade),
+    alter.actions.iter().any(|operation| match operation {
+        AlterTableAction::DropColumn { cascade, .. } | AlterTableAction::DropConstraint { cascade, .. } => *cascade,
         _ => false,
     })
 }
 
 /// The columns that a statement drops by name, and whether CASCADE.
 fn dropped_columns(alter: &AlterTable) -> Vec<(String, bool)> {
-    let named = alter.operations.iter().filter_map(|operation| match operation {
-        AlterTableOperation::DropColumn {
-            column_names,
-            drop_behavior,
-            ..
-        } => Some((column_names, *drop_behavior == Some(DropBehavior::Cascade))),
+    let named = alter.actions.iter().filter_map(|operation| match operation {
+        AlterTableAction::DropColumn { name, cascade, .. } => Some((fold(name), *cascade)),
         _ => None,
     });
-    named
-        .flat_map(|(names, cascade)| names.iter().map(move |name| (fold(name), cascade)))
-        .collect()
+    named.collect()
 }
 
 /// What the ALTER COLUMN TYPE of a parent, which has the new types already, makes of a child's columns.
 fn inherited_types(table: &Relation, parent: &Relation, alter: &AlterTable) -> Vec<NewType> {
-    let of_operation = |operation: &AlterTableOperation| {
-        let AlterTableOperation::AlterColumn {
-            column_name,
-            op: AlterColumnOperation::SetDataType { using, .. },
+    let of_operation = |operation: &AlterTableAction| {
+        let AlterTableAction::AlterColumn {
+            name,
+            change: ColumnChange::SetType { using, .. },
         } = operation
         else {
             return None;
         };
-        let name = fold(column_name);
+        let name = fold(name);
         let column = &parent.columns[usize::from(find_column(parent, &name)?)];
         Some(NewType {
             at: find_column(table, &name)?,
@@ -475,5 +463,5 @@ fn inherited_types(table: &Relation, parent: &Relation, alter: &AlterTable) -> V
             using: using.as_ref().map(ToString::to_string),
         })
     };
-    alter.operations.iter().filter_map(of_operation).collect()
+    alter.actions.iter().filter_map(of_operation).collect()
 }

@@ -2,17 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use sqlparser::ast::{AlterRoleOperation, CreateRole, Ident, Password, RoleOption};
-
 use super::Ddl;
-use super::names::{fold, parts};
+use super::names::fold;
 use crate::catalog::Role;
 use crate::catalog::registry::Object;
-use crate::parse::roles::OWNED;
-use crate::statement::Tag;
+use crate::parse::ddl::{AlterRole, CreateRole, RoleChange, RoleOptions, RoleSpec};
 use crate::{SqlError, SqlResult, SqlState, scram};
 
 impl Ddl<'_> {
+    /// The name of the role that a statement refers to.
+    pub(super) fn role_name(&self, role: &RoleSpec) -> String {
+        match role {
+            RoleSpec::Named(name) => fold(name),
+            RoleSpec::CurrentUser => self.context.session.current_user(),
+            RoleSpec::SessionUser => self.context.session.session_user(),
+        }
+    }
+
     pub(super) fn role_id(&self, name: &str) -> SqlResult<u32> {
         Ok(self.role_named(name)?.id)
     }
@@ -62,95 +68,66 @@ impl Ddl<'_> {
         self.check_may_change_roles(&format!("must have admin option on role \"{}\"", group.name))
     }
 
-    pub(super) async fn create_role(&self, create: &CreateRole) -> SqlResult<Tag> {
-        match create.superuser {
+    pub(super) async fn create_role(&self, create: &CreateRole) -> SqlResult<()> {
+        match create.options.superuser {
             Some(true) => self.check_superuser("must be superuser to create superusers")?,
             Some(false) | None => self.check_may_change_roles("permission denied to create role")?,
         }
-        refuse_options(create)?;
-        for name in &create.names {
-            let name = parts(name)?.pop().unwrap_or_default();
-            if self.catalog().role(&name).is_some() {
-                let message = format!("role \"{name}\" already exists");
-                if create.if_not_exists {
-                    self.notice(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping"));
-                    continue;
-                }
-                return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
-            }
-            if name.starts_with("pg_") {
-                return Err(
-                    SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
-                        .detail("Role names starting with \"pg_\" are reserved."),
-                );
-            }
-            let mut member_of = Vec::new();
-            for group in create.in_role.iter().chain(&create.in_group) {
-                let group = self.role_named(&fold(group))?;
-                self.check_may_admin(group)?;
-                member_of.push(group.id);
-            }
-            let role = Role {
-                id: self.allocate_oid().await?,
-                name,
-                superuser: create.superuser.unwrap_or(false),
-                login: create.login.unwrap_or(false),
-                create_database: create.create_db.unwrap_or(false),
-                create_role: create.create_role.unwrap_or(false),
-                password: create.password.as_ref().map(verifier).transpose()?.flatten(),
-                member_of,
-                admin_of: Vec::new(),
-                settings: BTreeMap::new(),
-                default_acls: Vec::new(),
-            };
-            self.put(Object::Role(role))?;
+        let name = fold(&create.name);
+        self.check_role_free(&name)?;
+        if name.starts_with("pg_") {
+            return Err(
+                SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
+                    .detail("Role names starting with \"pg_\" are reserved."),
+            );
         }
-        Ok(Tag::Text("CREATE ROLE"))
+        let mut member_of = Vec::new();
+        for group in &create.member_of {
+            let group = self.role_named(&self.role_name(group))?;
+            self.check_may_admin(group)?;
+            member_of.push(group.id);
+        }
+        let mut role = Role {
+            id: self.allocate_oid().await?,
+            name,
+            superuser: false,
+            login: false,
+            create_database: false,
+            create_role: false,
+            password: None,
+            member_of,
+            admin_of: Vec::new(),
+            settings: BTreeMap::new(),
+            default_acls: Vec::new(),
+        };
+        apply(&create.options, &mut role);
+        self.put(Object::Role(role))
     }
 
-    pub(super) async fn alter_role(&self, name: &Ident, operation: &AlterRoleOperation) -> SqlResult<Tag> {
-        if name.value == OWNED {
-            return self.change_owned(operation);
-        }
-        if matches!(
-            operation,
-            AlterRoleOperation::Set { .. } | AlterRoleOperation::Reset { .. }
-        ) {
-            return self.alter_settings(name, operation);
-        }
-        let name = fold(name);
-        let mut role = self.role_named(&name)?.clone();
-        match operation {
-            AlterRoleOperation::RenameRole { role_name } => {
+    pub(super) fn alter_role(&self, alter: &AlterRole) -> SqlResult<()> {
+        let mut role = self.role_named(&self.role_name(&alter.role))?.clone();
+        match &alter.change {
+            RoleChange::RenameTo(new) => {
                 self.check_may_rename(&role)?;
-                let new = fold(role_name);
-                if self.catalog().role(&new).is_some() {
-                    return Err(SqlError::new(
-                        SqlState::DUPLICATE_OBJECT,
-                        format!("role \"{new}\" already exists"),
-                    ));
-                }
-                role.name = new;
+                role.name = fold(new);
+                self.check_role_free(&role.name)?;
             }
-            AlterRoleOperation::WithOptions { options } => {
+            RoleChange::Options(options) => {
                 self.check_may_alter(&role, options)?;
-                for option in options {
-                    match option {
-                        RoleOption::SuperUser(value) => role.superuser = *value,
-                        RoleOption::Login(value) => role.login = *value,
-                        RoleOption::CreateDB(value) => role.create_database = *value,
-                        RoleOption::CreateRole(value) => role.create_role = *value,
-                        RoleOption::Password(password) => role.password = verifier(password)?,
-                        // Membership is always inherited here, which is PostgreSQL's default.
-                        RoleOption::Inherit(true) => {}
-                        other => return Err(SqlError::unsupported(format!("role option {other}"))),
-                    }
-                }
+                apply(options, &mut role);
             }
-            other => return Err(SqlError::unsupported(format!("ALTER ROLE {other}"))),
         }
-        self.put(Object::Role(role))?;
-        Ok(Tag::Text("ALTER ROLE"))
+        self.put(Object::Role(role))
+    }
+
+    fn check_role_free(&self, name: &str) -> SqlResult<()> {
+        match self.catalog().role(name) {
+            Some(_) => Err(SqlError::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("role \"{name}\" already exists"),
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Sessions know their roles by name, so nobody renames those of their own session.
@@ -171,54 +148,36 @@ impl Ddl<'_> {
     }
 
     /// Everybody may change their own password.
-    fn check_may_alter(&self, role: &Role, options: &[RoleOption]) -> SqlResult<()> {
-        let is_about_superuser = |option: &RoleOption| matches!(option, RoleOption::SuperUser(_));
-        if role.superuser || options.iter().any(is_about_superuser) {
+    fn check_may_alter(&self, role: &Role, options: &RoleOptions) -> SqlResult<()> {
+        if role.superuser || options.superuser.is_some() {
             return self.check_superuser("must be superuser to alter superuser roles or change superuser attribute");
         }
-        let is_password = |option: &RoleOption| matches!(option, RoleOption::Password(_));
-        match role.id == self.owner() && options.iter().all(is_password) {
+        let password_only = RoleOptions {
+            password: options.password.clone(),
+            ..RoleOptions::default()
+        };
+        match role.id == self.owner() && *options == password_only {
             true => Ok(()),
             false => self.check_may_change_roles("permission denied"),
         }
     }
 }
 
-/// Options of CREATE ROLE that would change what the role may do and that nothing here enforces.
-fn refuse_options(create: &CreateRole) -> SqlResult<()> {
-    let asked = [
-        (create.inherit == Some(false), "NOINHERIT"),
-        (create.bypassrls == Some(true), "BYPASSRLS"),
-        (create.replication == Some(true), "REPLICATION"),
-        (create.connection_limit.is_some(), "CONNECTION LIMIT"),
-        (create.valid_until.is_some(), "VALID UNTIL"),
-        (!create.role.is_empty() || !create.user.is_empty(), "ROLE"),
-        (!create.admin.is_empty(), "ADMIN"),
-    ];
-    match asked.into_iter().find(|(is_asked, _)| *is_asked) {
-        Some((_, option)) => Err(SqlError::unsupported(format!("role option {option}"))),
-        None => Ok(()),
+fn apply(options: &RoleOptions, role: &mut Role) {
+    role.superuser = options.superuser.unwrap_or(role.superuser);
+    role.login = options.login.unwrap_or(role.login);
+    role.create_database = options.create_database.unwrap_or(role.create_database);
+    role.create_role = options.create_role.unwrap_or(role.create_role);
+    if let Some(password) = &options.password {
+        role.password = password.as_deref().and_then(verifier);
     }
 }
 
-/// The verifier to store; PASSWORD NULL removes it. A text that already is a verifier is kept, as PostgreSQL does.
-fn verifier(password: &Password) -> SqlResult<Option<String>> {
+/// The verifier to store; an empty password has none. A text that already is a verifier is kept, as PostgreSQL does.
+fn verifier(password: &str) -> Option<String> {
     match password {
-        Password::NullPassword => Ok(None),
-        Password::Password(expression) => {
-            let text = match expression {
-                sqlparser::ast::Expr::Value(value) => value.value.clone().into_string(),
-                _ => None,
-            };
-            let text = text.ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, "a password must be a string"))?;
-            if text.is_empty() {
-                return Ok(None);
-            }
-            Ok(Some(if scram::is_verifier(&text) {
-                text
-            } else {
-                scram::verifier(&text)
-            }))
-        }
+        "" => None,
+        text if scram::is_verifier(text) => Some(text.to_owned()),
+        text => Some(scram::verifier(text)),
     }
 }

@@ -2,15 +2,11 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{
-    self, AlterFunction, AlterFunctionOperation, ArgMode as WrittenMode, CreateFunction, CreateFunctionBody, DataType,
-    DropBehavior, DropFunction, Expr, FunctionBehavior, FunctionCalledOnNull, FunctionDesc, FunctionParallel,
-    FunctionReturnType, OperateFunctionArg, Value,
-};
+use sqlparser::ast::DataType;
 
 use super::Ddl;
 use super::dependents::Dependent;
-use super::names::{fold, position};
+use super::names::{fold, ident_position};
 use crate::bind::{Binder, Purpose};
 use crate::bound::visit::for_each_rel;
 use crate::bound::visit::{for_each_expr, for_each_own_expr};
@@ -18,8 +14,10 @@ use crate::bound::{self, ExprKind, Rel};
 use crate::catalog::acl::ObjectClass;
 use crate::catalog::registry::Object;
 use crate::catalog::{ArgMode, Relation, RelationKind, Routine, RoutineArg, RoutineBody, acl};
-use crate::parse::forms;
-use crate::statement::Tag;
+use crate::parse::ddl::{
+    AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
+    FunctionName, FunctionResult, Parallel, Volatility,
+};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type, parse};
 use planner_binder::deparse::signature;
@@ -27,24 +25,10 @@ use planner_executor::routine::bind_statements;
 
 impl Ddl<'_> {
     /// CREATE [OR REPLACE] FUNCTION
-    pub(super) async fn create_function(&self, create: &CreateFunction) -> SqlResult<Tag> {
+    pub(super) async fn create_function(&self, create: &CreateFunction) -> SqlResult<()> {
         self.check_language(create)?;
-        let options = [
-            (
-                create.security == Some(ast::FunctionSecurity::Definer),
-                "SECURITY DEFINER",
-            ),
-            (!create.set_params.is_empty(), "SET of a function"),
-            (
-                create.temporary || create.if_not_exists || create.or_alter,
-                "this form of CREATE FUNCTION",
-            ),
-        ];
-        if let Some((_, option)) = options.into_iter().find(|(is_asked, _)| *is_asked) {
-            return Err(SqlError::unsupported(option));
-        }
-        let mut args = self.arguments(create.args.as_deref().unwrap_or_default())?;
-        let (returns, is_set) = self.result(create.return_type.as_ref(), &mut args)?;
+        let mut args = self.arguments(&create.arguments)?;
+        let (returns, is_set) = self.result(create.result.as_ref(), &mut args)?;
         let (schema, name) = self.target(&create.name)?;
         let routine = Routine {
             id: 0,
@@ -54,21 +38,18 @@ impl Ddl<'_> {
             args,
             returns,
             is_set,
-            volatility: match create.behavior {
-                Some(FunctionBehavior::Immutable) => 'i',
-                Some(FunctionBehavior::Stable) => 's',
-                Some(FunctionBehavior::Volatile) | None => 'v',
+            volatility: match create.volatility {
+                Some(Volatility::Immutable) => 'i',
+                Some(Volatility::Stable) => 's',
+                Some(Volatility::Volatile) | None => 'v',
             },
-            strict: matches!(
-                create.called_on_null,
-                Some(FunctionCalledOnNull::Strict | FunctionCalledOnNull::ReturnsNullOnNullInput)
-            ),
+            strict: create.strict == Some(true),
             parallel: match create.parallel {
-                Some(FunctionParallel::Safe) => 's',
-                Some(FunctionParallel::Restricted) => 'r',
-                Some(FunctionParallel::Unsafe) | None => 'u',
+                Some(Parallel::Safe) => 's',
+                Some(Parallel::Restricted) => 'r',
+                Some(Parallel::Unsafe) | None => 'u',
             },
-            body: body(create.function_body.as_ref())?,
+            body: body(create.body.as_ref())?,
             acl: self.initial_acl(ObjectClass::Function, self.owner(), schema.id),
             comment: None,
         };
@@ -105,7 +86,7 @@ impl Ddl<'_> {
             }
         }
         self.put(Object::Routine(routine))?;
-        Ok(Tag::Text("CREATE FUNCTION"))
+        Ok(())
     }
 
     fn check_routine_owner(&self, routine: &Routine) -> SqlResult<()> {
@@ -113,9 +94,9 @@ impl Ddl<'_> {
     }
 
     fn check_language(&self, create: &CreateFunction) -> SqlResult<()> {
-        let language = match (&create.language, &create.function_body) {
-            (Some(language), _) => fold(language).to_lowercase(),
-            (None, Some(CreateFunctionBody::Return(_))) => "sql".into(),
+        let language = match (&create.language, &create.body) {
+            (Some(language), _) => language.to_lowercase(),
+            (None, Some(FunctionBody::Return(_))) => "sql".into(),
             (None, _) => {
                 return Err(SqlError::new(
                     SqlState::INVALID_FUNCTION_DEFINITION,
@@ -134,15 +115,15 @@ impl Ddl<'_> {
         }
     }
 
-    fn arguments(&self, written: &[OperateFunctionArg]) -> SqlResult<Vec<RoutineArg>> {
+    fn arguments(&self, written: &[FunctionArgument]) -> SqlResult<Vec<RoutineArg>> {
         let refuse = |message: &str| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
         let mut args: Vec<RoutineArg> = Vec::with_capacity(written.len());
         for arg in written {
             let mode = match arg.mode {
-                Some(WrittenMode::Out) => ArgMode::Out,
-                Some(WrittenMode::InOut) => ArgMode::InOut,
-                Some(WrittenMode::Variadic) => ArgMode::Variadic,
-                Some(WrittenMode::In) | None => ArgMode::In,
+                ArgumentMode::In => ArgMode::In,
+                ArgumentMode::Out => ArgMode::Out,
+                ArgumentMode::InOut => ArgMode::InOut,
+                ArgumentMode::Variadic => ArgMode::Variadic,
             };
             let name = arg.name.as_ref().map(fold);
             let is_taken = |known: &RoutineArg| known.name == name && known.mode.is_input() == mode.is_input();
@@ -154,33 +135,33 @@ impl Ddl<'_> {
             if args.iter().any(|known| known.mode == ArgMode::Variadic) && mode.is_input() {
                 return refuse("VARIADIC parameter must be the last input parameter");
             }
-            if mode.is_input() && arg.default_expr.is_none() && args.iter().any(|known| known.default.is_some()) {
+            if mode.is_input() && arg.default.is_none() && args.iter().any(|known| known.default.is_some()) {
                 return refuse("input parameters after one with a default value must also have defaults");
             }
-            if !mode.is_input() && arg.default_expr.is_some() {
+            if !mode.is_input() && arg.default.is_some() {
                 return refuse("only input parameters can have default values");
             }
             args.push(RoutineArg {
                 name,
                 ty: self.routine_type(&arg.data_type)?,
                 mode,
-                default: arg.default_expr.as_ref().map(|default| self.default_text(default)),
+                default: arg.default.as_ref().map(|default| self.default_text(default)),
             });
         }
         Ok(args)
     }
 
     /// The result's type, and whether it is a set; columns of RETURNS TABLE join the arguments.
-    fn result(&self, written: Option<&FunctionReturnType>, args: &mut Vec<RoutineArg>) -> SqlResult<(Type, bool)> {
+    fn result(&self, written: Option<&FunctionResult>, args: &mut Vec<RoutineArg>) -> SqlResult<(Type, bool)> {
         let refuse = |message: String| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
-        if let Some(FunctionReturnType::DataType(DataType::Table(Some(columns)))) = written {
+        if let Some(FunctionResult::Table(columns)) = written {
             if args.iter().any(|arg| arg.mode.is_output()) {
                 return refuse("OUT and INOUT arguments aren't allowed in TABLE functions".into());
             }
-            for column in columns {
+            for (name, data_type) in columns {
                 args.push(RoutineArg {
-                    name: Some(fold(&column.name)),
-                    ty: self.routine_type(&column.data_type)?,
+                    name: Some(fold(name)),
+                    ty: self.routine_type(data_type)?,
                     mode: ArgMode::Table,
                     default: None,
                 });
@@ -198,9 +179,9 @@ impl Ddl<'_> {
         };
         let (declared, is_set) = match written {
             None => (None, false),
-            Some(FunctionReturnType::DataType(DataType::Table(_))) => (None, true),
-            Some(FunctionReturnType::DataType(ty)) => (Some(self.routine_type(ty)?), false),
-            Some(FunctionReturnType::SetOf(ty)) => (Some(self.routine_type(ty)?), true),
+            Some(FunctionResult::Table(_)) => (None, true),
+            Some(FunctionResult::Value(ty)) => (Some(self.routine_type(ty)?), false),
+            Some(FunctionResult::SetOf(ty)) => (Some(self.routine_type(ty)?), true),
         };
         match (declared, of_outputs) {
             (Some(declared), Some(outputs)) if declared != outputs => refuse(format!(
@@ -276,16 +257,8 @@ impl Ddl<'_> {
             })
     }
 
-    /// The function that GRANT names.
-    pub(super) fn routine_called(&self, name: &ast::ObjectName, types: &[DataType]) -> SqlResult<Arc<Routine>> {
-        self.find_routine(&FunctionDesc {
-            name: name.clone(),
-            args: Some(types.iter().cloned().map(OperateFunctionArg::unnamed).collect()),
-        })
-    }
-
     /// The function a statement names.
-    fn find_routine(&self, named: &FunctionDesc) -> SqlResult<Arc<Routine>> {
+    pub(super) fn find_routine(&self, named: &FunctionName) -> SqlResult<Arc<Routine>> {
         let (schema, name) = self.split(&named.name)?;
         let session = &*self.context.session;
         if let Some(schema) = &schema
@@ -296,12 +269,12 @@ impl Ddl<'_> {
         }
         let mut found = self.catalog().routines_named(session, schema.as_deref(), &name);
         let shown = schema.map_or_else(|| name.clone(), |schema| format!("{schema}.{name}"));
-        let missing = match &named.args {
+        let missing = match &named.input_types {
             None => format!("could not find a function named \"{shown}\""),
-            Some(args) => {
-                let given = args.iter().filter(|arg| arg.mode != Some(WrittenMode::Out));
-                let types: Vec<Type> = given
-                    .map(|arg| self.routine_type(&arg.data_type))
+            Some(written) => {
+                let types: Vec<Type> = written
+                    .iter()
+                    .map(|ty| self.routine_type(ty))
                     .collect::<SqlResult<_>>()?;
                 found.retain(|function| function.args.iter().copied().eq(types.iter().map(|ty| ty.oid)));
                 let types = types.iter().map(|ty| signature::type_name(session, *ty));
@@ -313,7 +286,7 @@ impl Ddl<'_> {
         };
         match found.as_slice() {
             [one] => self.catalog().routines.get(&one.oid).cloned(),
-            [_, _, ..] if named.args.is_none() => {
+            [_, _, ..] if named.input_types.is_none() => {
                 return Err(SqlError::new(
                     SqlState::AMBIGUOUS_FUNCTION,
                     format!("function name \"{shown}\" is not unique"),
@@ -328,9 +301,9 @@ impl Ddl<'_> {
     }
 
     /// DROP FUNCTION
-    pub(super) async fn drop_functions(&self, drop: &DropFunction) -> SqlResult<Tag> {
+    pub(super) async fn drop_functions(&self, drop: &DropFunction) -> SqlResult<()> {
         let mut doomed = Vec::new();
-        for named in &drop.func_desc {
+        for named in &drop.functions {
             let routine = match self.find_routine(named) {
                 Err(error)
                     if drop.if_exists
@@ -343,7 +316,7 @@ impl Ddl<'_> {
                         .fields()
                         .message
                         .replace("could not find a function named \"", "function ");
-                    let message = match named.args {
+                    let message = match named.input_types {
                         Some(_) => message,
                         None => format!("{}() does not exist", message.trim_end_matches('"')),
                     };
@@ -357,9 +330,8 @@ impl Ddl<'_> {
             }
             doomed.push(Dependent::Routine(routine));
         }
-        let cascade = drop.drop_behavior == Some(DropBehavior::Cascade);
-        self.drop_all(doomed, cascade).await?;
-        Ok(Tag::Text("DROP FUNCTION"))
+        self.drop_all(doomed, drop.cascade).await?;
+        Ok(())
     }
 
     pub(super) fn describe_routine(&self, routine: &Routine) -> String {
@@ -420,53 +392,42 @@ impl Ddl<'_> {
         Ok(is_found)
     }
 
+    pub(super) fn comment_function(&self, function: &FunctionName, comment: Option<String>) -> SqlResult<()> {
+        let mut routine = Routine::clone(&*self.find_routine(function)?);
+        self.check_routine_owner(&routine)?;
+        routine.comment = comment;
+        self.put(Object::Routine(routine))
+    }
+
     /// ALTER FUNCTION
-    pub(super) fn alter_function(&self, alter: &AlterFunction) -> SqlResult<Tag> {
-        if alter.kind != ast::AlterFunctionKind::Function {
-            return Err(SqlError::unsupported("ALTER AGGREGATE"));
-        }
+    pub(super) fn alter_function(&self, alter: &AlterFunction) -> SqlResult<()> {
         let mut routine = Routine::clone(&*self.find_routine(&alter.function)?);
         self.check_routine_owner(&routine)?;
-        if let AlterFunctionOperation::RenameTo { new_name } = &alter.operation
-            && let Some(comment) = new_name.value.strip_prefix(forms::COMMENT)
-        {
-            routine.comment = Some(comment.to_owned()).filter(|text| !text.is_empty());
-            self.put(Object::Routine(routine))?;
-            return Ok(Tag::Text("COMMENT"));
-        }
-        match &alter.operation {
-            AlterFunctionOperation::OwnerTo(owner) => {
-                let owner = match owner {
-                    ast::Owner::Ident(role) => self.new_owner(&fold(role))?,
-                    _ => self.owner(),
-                };
+        match &alter.change {
+            FunctionChange::OwnerTo(role) => {
+                let owner = self.new_owner_of(role)?;
                 self.check_taker((routine.owner, owner), routine.schema)?;
                 acl::give(&mut routine.owner, routine.acl.as_mut(), owner);
             }
-            AlterFunctionOperation::RenameTo { .. } | AlterFunctionOperation::SetSchema { .. }
+            FunctionChange::RenameTo(_) | FunctionChange::SetSchema(_)
                 if !self.users_of_routine(&routine)?.is_empty() =>
             {
                 return Err(SqlError::unsupported(
                     "renaming a function that views, defaults or indexes call",
                 ));
             }
-            AlterFunctionOperation::RenameTo { new_name } => {
+            FunctionChange::RenameTo(new_name) => {
                 self.check_in_schema(routine.schema)?;
                 routine.name = fold(new_name);
             }
-            AlterFunctionOperation::SetSchema { schema_name } => {
-                let (_, schema) = self.split(schema_name)?;
+            FunctionChange::SetSchema(schema_name) => {
+                let schema = fold(schema_name);
                 let found = self.catalog().schema_of(&*self.context.session, &schema);
                 routine.schema = found.map(|found| found.id).ok_or_else(|| {
                     let message = format!("schema \"{schema}\" does not exist");
-                    SqlError::new(SqlState::INVALID_SCHEMA_NAME, message).at(position(schema_name))
+                    SqlError::new(SqlState::INVALID_SCHEMA_NAME, message).at(ident_position(schema_name))
                 })?;
                 self.check_in_schema(routine.schema)?;
-            }
-            AlterFunctionOperation::DependsOnExtension { .. } | AlterFunctionOperation::Actions { .. } => {
-                return Err(
-                    SqlError::unsupported("this form of ALTER FUNCTION").hint("Use CREATE OR REPLACE FUNCTION.")
-                );
             }
         }
         let is_taken = |known: &Arc<Routine>| {
@@ -482,7 +443,7 @@ impl Ddl<'_> {
             return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, message));
         }
         self.put(Object::Routine(routine))?;
-        Ok(Tag::Text("ALTER FUNCTION"))
+        Ok(())
     }
 }
 
@@ -494,22 +455,10 @@ fn calls_in(expr: &bound::Expr, routine: u32) -> bool {
     is_found
 }
 
-fn body(written: Option<&CreateFunctionBody>) -> SqlResult<RoutineBody> {
+fn body(written: Option<&FunctionBody>) -> SqlResult<RoutineBody> {
     match written {
-        Some(CreateFunctionBody::Return(expression)) => Ok(RoutineBody::Return(expression.to_string())),
-        Some(
-            CreateFunctionBody::AsBeforeOptions {
-                body: Expr::Value(value),
-                link_symbol: None,
-            }
-            | CreateFunctionBody::AsAfterOptions(Expr::Value(value)),
-        ) => match &value.value {
-            Value::SingleQuotedString(text) => Ok(RoutineBody::Statements(text.clone())),
-            Value::DollarQuotedString(text) => Ok(RoutineBody::Statements(text.value.clone())),
-            _ => Err(SqlError::unsupported("this form of a function's body")),
-        },
-        Some(_) => Err(SqlError::unsupported("this form of a function's body")
-            .hint("Write AS $$ statements $$, or RETURN expression.")),
+        Some(FunctionBody::Return(expression)) => Ok(RoutineBody::Return(expression.to_string())),
+        Some(FunctionBody::Text(text)) => Ok(RoutineBody::Statements(text.clone())),
         None => Err(SqlError::new(
             SqlState::INVALID_FUNCTION_DEFINITION,
             "no function body specified",

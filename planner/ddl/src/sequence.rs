@@ -1,12 +1,11 @@
 //! CREATE SEQUENCE, and the parameters shared with serial and identity columns.
 
-use sqlparser::ast::{DataType, Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
+use sqlparser::ast::ObjectName;
 
 use super::Ddl;
 use super::names::parts;
 use crate::catalog::{Relation, RelationKind, Sequence};
-use crate::parse::statements;
-use crate::statement::Tag;
+use crate::parse::ddl::{AlterSequence, CreateSequence, Restart, SequenceOptions};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -35,19 +34,14 @@ impl SequenceBuilder {
         }
     }
 
-    pub(super) fn apply(&mut self, options: &[SequenceOptions]) -> SqlResult<()> {
-        for option in options {
-            match option {
-                SequenceOptions::IncrementBy(value, _) => self.increment = integer(value)?,
-                SequenceOptions::MinValue(value) => self.min = value.as_ref().map(integer).transpose()?,
-                SequenceOptions::MaxValue(value) => self.max = value.as_ref().map(integer).transpose()?,
-                SequenceOptions::StartWith(value, _) => self.start = Some(integer(value)?),
-                SequenceOptions::Cache(value) => self.cache = integer(value)?,
-                // sqlparser's flag is true for NO CYCLE.
-                SequenceOptions::Cycle(no) => self.cycle = !no,
-            }
-        }
-        Ok(())
+    /// Takes over the options that are numbers, and CYCLE.
+    pub(super) fn apply(&mut self, options: &SequenceOptions) {
+        self.increment = options.increment.unwrap_or(self.increment);
+        self.min = options.min.unwrap_or(self.min);
+        self.max = options.max.unwrap_or(self.max);
+        self.start = options.start.or(self.start);
+        self.cache = options.cache.unwrap_or(self.cache);
+        self.cycle = options.cycle.unwrap_or(self.cycle);
     }
 
     /// The parameters of a sequence that is altered. Bounds that are those of its type follow the type.
@@ -131,87 +125,48 @@ fn type_bounds(ty: Type) -> Option<(i64, i64)> {
     })
 }
 
-fn integer(expression: &Expr) -> SqlResult<i64> {
-    let text = match expression {
-        Expr::UnaryOp {
-            op: UnaryOperator::Minus,
-            expr,
-        } => format!("-{expr}"),
-        Expr::UnaryOp {
-            op: UnaryOperator::Plus,
-            expr,
-        } => expr.to_string(),
-        Expr::Value(value) => match &value.value {
-            Value::Number(number, _) => number.to_string(),
-            other => other.to_string(),
-        },
-        other => other.to_string(),
-    };
-    text.parse().map_err(|_| {
-        SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            format!("invalid value for sequence option: {text}"),
-        )
-    })
-}
-
 impl Ddl<'_> {
-    pub(super) async fn create_sequence(
-        &self,
-        temporary: bool,
-        if_not_exists: bool,
-        name: &ObjectName,
-        data_type: Option<&DataType>,
-        options: &[SequenceOptions],
-        owned_by: Option<&ObjectName>,
-    ) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE SEQUENCE");
-        let (schema, name) = self.target_of(name, temporary).await?;
-        if !self.check_free(schema.id, &name, if_not_exists)? {
-            return Ok(TAG);
+    pub(super) async fn create_sequence(&self, create: &CreateSequence) -> SqlResult<()> {
+        let (schema, name) = self.target_of(&create.name, create.temporary).await?;
+        if !self.check_free(schema.id, &name, create.if_not_exists)? {
+            return Ok(());
         }
-        let ty = data_type
-            .map(|ty| self.column_type(ty))
-            .transpose()?
-            .unwrap_or(Type::INT8);
-        let mut builder = SequenceBuilder::of(ty);
-        builder.apply(options)?;
+        let ty = create.options.data_type.as_ref().map(|ty| self.column_type(ty));
+        let mut builder = SequenceBuilder::of(ty.transpose()?.unwrap_or(Type::INT8));
+        builder.apply(&create.options);
         let mut parameters = builder.build()?;
-        if let Some(owner) = owned_by {
+        if let Some(owner) = &create.options.owned_by {
             parameters.owned_by = self.owner_column(owner, (schema.id, self.owner()))?;
         }
         let mut sequence = self.new_relation(&schema, name, RelationKind::Sequence).await?;
         sequence.sequence = Some(parameters);
         self.put_relation(&sequence)?;
-        Ok(TAG)
+        Ok(())
     }
 
     /// ALTER SEQUENCE with options
-    pub(super) async fn alter_sequence(
-        &self,
-        if_exists: bool,
-        name: &ObjectName,
-        data_type: Option<&DataType>,
-        options: &[SequenceOptions],
-        owned_by: Option<&ObjectName>,
-    ) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("ALTER SEQUENCE");
+    pub(super) async fn alter_sequence(&self, alter: &AlterSequence) -> SqlResult<()> {
+        let AlterSequence {
+            name,
+            if_exists,
+            options,
+        } = alter;
         let found = match self.find(name) {
             Ok(found) => found.clone(),
-            Err(error) if if_exists && error.code() == SqlState::UNDEFINED_TABLE => {
+            Err(error) if *if_exists && error.code() == SqlState::UNDEFINED_TABLE => {
                 let name = self.split(name)?.1;
                 self.notice(
                     SqlState::SUCCESSFUL_COMPLETION,
                     format!("relation \"{name}\" does not exist, skipping"),
                 );
-                return Ok(TAG);
+                return Ok(());
             }
             Err(error) => return Err(error),
         };
         self.check_owner(&found)?;
-        let ty = data_type.map(|ty| self.column_type(ty)).transpose()?;
-        self.change_sequence(&found, ty, options, owned_by).await?;
-        Ok(TAG)
+        let ty = options.data_type.as_ref().map(|ty| self.column_type(ty)).transpose()?;
+        self.change_sequence(&found, ty, options).await?;
+        Ok(())
     }
 
     /// Gives a sequence other parameters. What it has handed out stands, unless RESTART says otherwise.
@@ -219,8 +174,7 @@ impl Ddl<'_> {
         &self,
         found: &Relation,
         ty: Option<Type>,
-        options: &[SequenceOptions],
-        owned_by: Option<&ObjectName>,
+        options: &SequenceOptions,
     ) -> SqlResult<()> {
         let Some(old) = &found.sequence else {
             return Err(SqlError::new(
@@ -229,26 +183,19 @@ impl Ddl<'_> {
             ));
         };
         let mut builder = SequenceBuilder::from_existing(old, ty);
-        let mut restart = None;
-        let mut plain = Vec::with_capacity(options.len());
-        for option in options {
-            match option {
-                SequenceOptions::StartWith(value, _) if statements::restart(value).is_some() => {
-                    restart = Some(statements::restart(value).flatten().map(integer).transpose()?);
-                }
-                other => plain.push(other.clone()),
-            }
-        }
-        builder.apply(&plain)?;
+        builder.apply(options);
         let mut parameters = builder.build()?;
-        parameters.owned_by = match owned_by {
+        parameters.owned_by = match &options.owned_by {
             Some(owner) => self.owner_column(owner, (found.schema, found.owner))?,
             None => old.owned_by,
         };
         parameters.state = old.state;
         // What follows is told by its state from here on, and no more by START, if no value was drawn yet.
         let (last, _) = self.planner.sequences.state(found.id, old).await?;
-        let restart = restart.map(|value| value.unwrap_or(parameters.start));
+        let restart = options.restart.map(|restart| match restart {
+            Restart::AtStart => parameters.start,
+            Restart::At(value) => value,
+        });
         let last = restart.unwrap_or(last);
         if last < parameters.min {
             return Err(SqlError::new(

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use txn::Mode;
 
 use super::Ddl;
 use super::known_paths::forget_documents;
 use crate::catalog::{Relation, acl};
 use crate::modify::deferred::check_unused;
-use crate::statement::Tag;
+use crate::parse::ddl::Truncate;
 use crate::{Severity, SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
-    pub(super) async fn truncate(&self, truncate: &Truncate) -> SqlResult<Tag> {
+    pub(super) async fn truncate(&self, truncate: &Truncate) -> SqlResult<()> {
         let mut tables: Vec<Arc<Relation>> = Vec::new();
-        for target in &truncate.table_names {
+        for target in &truncate.tables {
             let table = self.find_table(&target.name)?.clone();
             self.check_not_system(&table)?;
             self.check_privilege(table.guarded(), &table.name, acl::TRUNCATE)?;
@@ -35,7 +34,7 @@ impl Ddl<'_> {
                 }
             }
         }
-        let cascade = matches!(truncate.cascade, Some(CascadeOption::Cascade));
+
         let mut next = 0;
         while let Some(table) = tables.get(next).cloned() {
             next += 1;
@@ -47,7 +46,7 @@ impl Ddl<'_> {
                 if tables.iter().any(|known| known.id == child.id) {
                     continue;
                 }
-                if !cascade {
+                if !truncate.cascade {
                     return Err(SqlError::new(
                         SqlState::FEATURE_NOT_SUPPORTED,
                         "cannot truncate a table referenced in a foreign key constraint",
@@ -80,12 +79,12 @@ impl Ddl<'_> {
                 self.context.transaction.clear_index(table.id, index.id)?;
             }
         }
-        if matches!(truncate.identity, Some(TruncateIdentityOption::Restart)) {
+        if truncate.restart_identity {
             for table in &tables {
                 self.restart_sequences(table).await?;
             }
         }
-        Ok(Tag::Text("TRUNCATE TABLE"))
+        Ok(())
     }
 
     async fn restart_sequences(&self, table: &Relation) -> SqlResult<()> {

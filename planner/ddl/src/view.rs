@@ -2,24 +2,20 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{CreateTableOptions, CreateView, SqlOption};
 use txn::Mode;
 
 use super::Ddl;
 use super::names::fold;
+use super::storage_parameters::check_once;
 use crate::bind::{Binder, Renaming, StoredQuery};
 use crate::catalog::registry::Kind;
 use crate::catalog::{Claim, Column, FIRST_USER_OID, Relation, RelationKind, ViewCheck};
-use crate::statement::Tag;
+use crate::parse::ddl::{CreateView, Parameter};
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type, stored};
 
 impl Ddl<'_> {
-    pub(super) async fn create_view(&self, create: &CreateView) -> SqlResult<Tag> {
-        const TAG: Tag = Tag::Text("CREATE VIEW");
-        if create.materialized {
-            return self.create_materialized(create).await;
-        }
+    pub(super) async fn create_view(&self, create: &CreateView) -> SqlResult<()> {
         let check_option = check_option(&create.options)?;
         let (bound, query) = self.bind_to_store(&create.query)?;
         if bound.rel.modifies() {
@@ -49,8 +45,10 @@ impl Ddl<'_> {
                 }
                 Some(Relation::clone(relation))
             }
-            _ if !self.check_free(schema.id, &name, create.if_not_exists)? => return Ok(TAG),
-            _ => None,
+            _ => {
+                self.check_free(schema.id, &name, false)?;
+                None
+            }
         };
         if create.columns.len() > bound.columns.len() {
             return Err(SqlError::new(
@@ -60,10 +58,7 @@ impl Ddl<'_> {
         }
         let mut columns: Vec<Column> = Vec::with_capacity(bound.columns.len());
         for (i, output) in bound.columns.iter().enumerate() {
-            let column = create
-                .columns
-                .get(i)
-                .map_or_else(|| output.name.clone(), |column| fold(&column.name));
+            let column = create.columns.get(i).map_or_else(|| output.name.clone(), fold);
             if columns.iter().any(|other| other.name == column) {
                 return Err(SqlError::new(
                     SqlState::DUPLICATE_COLUMN,
@@ -112,7 +107,7 @@ impl Ddl<'_> {
         }
         self.keep_read(&query.relations).await?;
         self.put_relation(&view)?;
-        Ok(TAG)
+        Ok(())
     }
 
     /// Locks what a query reads that is about to be stored: whoever drops or renames any of it waits, and finds the query then.
@@ -183,24 +178,15 @@ impl Ddl<'_> {
 }
 
 /// `WITH (check_option = …)`, which `WITH CHECK OPTION` is read as too.
-fn check_option(options: &CreateTableOptions) -> SqlResult<Option<ViewCheck>> {
-    let (CreateTableOptions::With(options)
-    | CreateTableOptions::Options(options)
-    | CreateTableOptions::Plain(options)
-    | CreateTableOptions::TableProperties(options)) = options
-    else {
-        return Ok(None);
-    };
+fn check_option(options: &[Parameter]) -> SqlResult<Option<ViewCheck>> {
     let mut check = None;
-    for option in options {
-        let SqlOption::KeyValue { key, value } = option else {
-            return Err(SqlError::unsupported("this option of a view"));
-        };
-        if fold(key) != "check_option" {
-            return Err(SqlError::unsupported(format!("option \"{key}\" of a view")));
+    for (at, option) in options.iter().enumerate() {
+        if option.namespace.is_some() || option.name != "check_option" {
+            return Err(SqlError::unsupported(format!("option \"{}\" of a view", option.name)));
         }
-        let value = value.to_string();
-        check = Some(match value.trim_matches('\'').to_ascii_lowercase().as_str() {
+        check_once(&options[..at], option)?;
+        let value = option.text();
+        check = Some(match value.to_ascii_lowercase().as_str() {
             "local" => ViewCheck::Local,
             "cascaded" => ViewCheck::Cascaded,
             _ => {

@@ -9,9 +9,7 @@ use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt;
 
-use sqlparser::ast::{
-    Expr, Ident, ObjectName, ObjectNamePart, Statement, TypedString, UnaryOperator, Value, ValueWithSpan,
-};
+use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart, TypedString, UnaryOperator, Value, ValueWithSpan};
 use sqlparser::dialect::{Dialect, PostgreSqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
@@ -75,10 +73,6 @@ impl Dialect for CambiumDialect {
         infix::infix(parser, expr, precedence).transpose()
     }
 
-    fn parse_statement(&self, parser: &mut Parser<'_>) -> Option<Parse<Statement>> {
-        super::statements::statement(parser).transpose()
-    }
-
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Parse<u8>> {
         self.look(parser);
         match &parser.peek_token_ref().token {
@@ -113,7 +107,10 @@ impl Dialect for CambiumDialect {
     }
 
     fn is_identifier_generating_function_name(&self, ident: &Ident, _name_parts: &[ObjectNamePart]) -> bool {
-        matches!(Marker::of(ident), Some(Marker::Subscript | Marker::Conflict | Marker::Where))
+        matches!(
+            Marker::of(ident),
+            Some(Marker::Subscript | Marker::Conflict | Marker::Where)
+        )
     }
 
     fn supports_factorial_operator(&self) -> bool {
@@ -168,10 +165,6 @@ impl Dialect for CambiumDialect {
         true
     }
 
-    fn supports_alter_user_as_alter_role(&self) -> bool {
-        true
-    }
-
     fn allow_extract_custom(&self) -> bool {
         true
     }
@@ -180,19 +173,7 @@ impl Dialect for CambiumDialect {
         true
     }
 
-    fn supports_create_index_with_clause(&self) -> bool {
-        true
-    }
-
-    fn supports_exclude_constraint(&self) -> bool {
-        true
-    }
-
     fn supports_bitwise_shift_operators(&self) -> bool {
-        true
-    }
-
-    fn supports_comment_on(&self) -> bool {
         true
     }
 
@@ -224,10 +205,6 @@ impl Dialect for CambiumDialect {
         true
     }
 
-    fn supports_alter_column_type_using(&self) -> bool {
-        true
-    }
-
     fn supports_left_associative_joins_without_parens(&self) -> bool {
         false
     }
@@ -241,10 +218,6 @@ impl Dialect for CambiumDialect {
     }
 
     fn supports_insert_table_alias(&self) -> bool {
-        true
-    }
-
-    fn supports_create_table_like_parenthesized(&self) -> bool {
         true
     }
 

@@ -36,9 +36,6 @@ pub(crate) fn unread(text: &str, error: &ParserError, dialect: &CambiumDialect) 
         ParserError::RecursionLimitExceeded => return too_deep(),
         ParserError::ParserError(message) | ParserError::TokenizerError(message) => message,
     };
-    if let Some(message) = message.strip_prefix('\u{1}') {
-        return special(text, message);
-    }
     let named = location_in(message).unwrap_or(Location { line: 0, column: 0 });
     unread_at(text, named.max(dialect.furthest()))
 }
@@ -60,22 +57,9 @@ pub(crate) fn unread_at(text: &str, at: Location) -> SqlError {
     }
 }
 
-/// Errors our own hooks raise: `0A000 line column what`, or `22023 0 0 message`.
-fn special(text: &str, message: &str) -> SqlError {
-    let mut parts = message.splitn(4, ' ');
-    let code = parts.next();
-    let mut number = || parts.next().and_then(|part| part.parse().ok()).unwrap_or(0);
-    let at = Location {
-        line: number(),
-        column: number(),
-    };
-    let position = byte_of(text, at).map(|byte| text[..byte].chars().count() as u32 + 1);
-    let said = parts.next().unwrap_or_default();
-    let error = match code {
-        Some("22023") => SqlError::new(SqlState::INVALID_PARAMETER_VALUE, said),
-        _ => SqlError::unsupported(said),
-    };
-    error.at(position)
+/// The character position of a line and column; `None` past the end.
+pub(crate) fn position_of(text: &str, at: Location) -> Option<u32> {
+    byte_of(text, at).map(|byte| text[..byte].chars().count() as u32 + 1)
 }
 
 /// Byte of a line and column; `None` past the end.

@@ -1,19 +1,15 @@
 //! Small facts about the forms of expressions and names: calls, ONLY, the names of operators.
 
 use sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
-    ObjectNamePart,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
+    ObjectName, ObjectNamePart,
 };
 use sqlparser::parser::ParserError;
-use sqlparser::tokenizer::{Span, Token};
+use sqlparser::tokenizer::Token;
 
-use super::lexer::internal_name;
 use crate::marker::Marker;
 
 pub(super) type Parse<T> = Result<T, ParserError>;
-
-/// What the new name of a function begins with that is to be commented on.
-pub const COMMENT: &str = "\u{1}comment ";
 
 /// Whether a table's name says ONLY, and the name itself.
 pub fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
@@ -21,11 +17,6 @@ pub fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
         Some((ObjectNamePart::Identifier(first), rest)) if Marker::Only.is(first) => (true, rest),
         _ => (false, &name.0),
     }
-}
-
-/// A call of an internal function.
-pub(crate) fn call(name: &str, span: Span, args: Vec<Expr>) -> Expr {
-    call_of(internal_name(name, span), args)
 }
 
 /// A plain call.
@@ -47,14 +38,6 @@ pub(crate) fn call_of(name: Ident, args: Vec<Expr>) -> Expr {
         null_treatment: None,
         over: None,
     })
-}
-
-/// The name of an internal call, without its mark.
-pub fn internal(name: &ObjectName) -> Option<&str> {
-    match name.0.as_slice() {
-        [part] => part.as_ident()?.value.strip_prefix('\u{1}'),
-        _ => None,
-    }
 }
 
 /// Text of an operator token.

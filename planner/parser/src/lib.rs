@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   text ── lexer ──► tokens ── syntax check ── split at `;` ─┬─ command: recursive descent ─────────► Statement::Command, Explain
+//!                                                             ├─ ddl: recursive descent ─────────────► Statement::Ddl
 //!                                                             └─ rewrite, sqlparser with our dialect ──► Statement::Query
 //! ```
 //!
@@ -14,30 +15,22 @@
 //! Limits: nesting is bounded by [`DEPTH_MAX`] and by the stack the parser may grow to, beyond is 54001. A literal may be
 //! as long as the text.
 
-pub mod alter;
-mod arrange;
 mod balance;
-mod columns;
 pub mod command;
 mod compose;
-pub mod database;
-pub mod defaults;
+pub mod ddl;
 mod dialect;
 mod errors;
-pub mod family;
+mod failure;
 pub mod forms;
-pub mod identity;
 mod infix;
 pub mod lexer;
-pub mod like;
 pub mod marker;
 mod merge;
 mod names;
 mod rewrite;
-pub mod roles;
 mod special;
 mod statement;
-pub mod statements;
 mod syntax;
 mod traversal;
 mod unsupported;
@@ -47,14 +40,12 @@ use std::sync::Arc;
 use sqlparser::parser::{Parser, ParserOptions};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use dialect::CambiumDialect;
 pub use compose::{cast_of, select_of};
+use dialect::CambiumDialect;
+use failure::Failure;
 pub use names::fold;
 use planner_types::{self as types, SqlError, SqlResult, SqlState};
 pub use statement::{Parsed, Statement};
-
-/// Option by which WITH NO DATA of a materialized view is known.
-pub const NO_DATA: &str = "no data";
 
 /// Deepest nesting of expressions and queries.
 pub const DEPTH_MAX: usize = 3000;
@@ -223,26 +214,32 @@ fn parse_one(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<Statement> {
         let explain = command::explain(&mut command::Reader::new(text, tokens, &dialect))?;
         return Ok(Statement::Explain(Box::new(explain)));
     }
-    Ok(Statement::Query(Box::new(parse_tree(text, tokens)?)))
+    ddl_or_query(&dialect, tokens).map_err(|failure| failure.into_error(text, &dialect))
 }
 
-fn parse_tree(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Statement> {
-    let tokens = merge::rewrite(traversal::rewrite(tokens)).map_err(|at| errors::unread_at(text, at))?;
-    let tokens = rewrite::rewrite(arrange::arrange(columns::rewrite(like::rewrite(family::rewrite(
-        identity::rewrite(roles::rewrite(defaults::rewrite(tokens))),
-    )))));
+/// Prepares the tokens of a query, a DML statement or an expression for sqlparser.
+fn query_parser(dialect: &CambiumDialect, tokens: Vec<TokenWithSpan>) -> Result<Parser<'_>, Failure> {
+    let tokens = merge::rewrite(traversal::rewrite(tokens)).map_err(Failure::Unexpected)?;
+    let tokens = rewrite::rewrite(tokens);
     balance::check_depth(&tokens)?;
-    let dialect = CambiumDialect::new();
-    let mut parser = parser(&dialect, tokens);
-    let statement = parser
-        .parse_statement()
-        .map(statements::finish)
-        .map_err(|error| errors::unread(text, &error, &dialect))?;
+    Ok(parser(dialect, tokens))
+}
+
+fn ddl_or_query(dialect: &CambiumDialect, tokens: Vec<TokenWithSpan>) -> Result<Statement, Failure> {
+    let mut parser = parser(dialect, tokens);
+    if let Some(ddl) = ddl::parse(&mut parser, dialect)? {
+        return Ok(Statement::Ddl(Arc::new(ddl)));
+    }
+    let mut parser = query_parser(dialect, parser.into_tokens())?;
+    let tree = parser.parse_statement()?;
     let rest = parser.peek_token_ref();
     if rest.token != Token::EOF {
-        return Err(errors::unread_at(text, rest.span.start.max(dialect.furthest())));
+        return Err(Failure::Unexpected(rest.span.start));
     }
-    Ok(statement)
+    Ok(match ddl::select_into(&tree) {
+        Some(ddl) => Statement::Ddl(Arc::new(ddl)),
+        None => Statement::Query(Box::new(tree)),
+    })
 }
 
 /// A token counted from the start of its statement.

@@ -1,11 +1,11 @@
 //! Rewrite: moves clauses that sqlparser's tree has no place for to places it has (see [`crate::marker`]).
 
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::balance::{GROUP_OPERANDS, balance};
-use crate::marker::{Exclusion, LockStrength, Marker};
 use super::lexer::is_keyword;
+use crate::marker::{Exclusion, LockStrength, Marker};
 
 /// Rewrites one statement's tokens.
 pub(crate) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
@@ -35,18 +35,6 @@ struct Rewriter<'a> {
     opened: Vec<usize>,
     /// Depths at which an UPDATE's SET list is being read.
     update: Vec<usize>,
-}
-
-pub(super) fn internal_token(name: &str, span: Span) -> TokenWithSpan {
-    let word = Word {
-        value: name.to_owned(),
-        quote_style: Some('"'),
-        keyword: Keyword::NoKeyword,
-    };
-    TokenWithSpan {
-        token: Token::Word(word),
-        span,
-    }
 }
 
 impl Rewriter<'_> {
@@ -319,7 +307,6 @@ impl Rewriter<'_> {
                     }
                 }
                 token if depth == 0 && is_keyword(token, Keyword::UPDATE) => return true,
-                token if depth == 0 && is_keyword(token, Keyword::ALTER) => return false,
                 _ => {}
             }
         }

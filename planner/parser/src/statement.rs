@@ -5,16 +5,19 @@ use std::sync::Arc;
 use sqlparser::ast;
 
 use crate::command::{Command, Explain};
+use crate::ddl::Ddl;
 
 /// A statement.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Statement {
-    /// One that sqlparser reads.
+    /// A query or a DML statement.
     Query(Box<ast::Statement>),
     /// One that the session runs by itself.
     Command(Arc<Command>),
     /// EXPLAIN
     Explain(Box<Explain>),
+    /// One that defines, changes or drops objects.
+    Ddl(Arc<Ddl>),
 }
 
 impl Statement {
@@ -22,7 +25,7 @@ impl Statement {
     pub fn tree(&self) -> Option<&ast::Statement> {
         match self {
             Statement::Query(tree) => Some(tree),
-            Statement::Command(_) | Statement::Explain(_) => None,
+            Statement::Command(_) | Statement::Explain(_) | Statement::Ddl(_) => None,
         }
     }
 }

@@ -23,7 +23,7 @@ use std::time::Instant;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use planner_executor::explain::{Observer, node};
-use sqlparser::ast::{CreateTable, CreateView, Statement};
+use sqlparser::ast::Statement;
 use storage::Datum;
 
 use self::json::Times;
@@ -31,14 +31,14 @@ use self::node::{DescribedPlan, Measure, Node, Target};
 use self::options::{Format, Options};
 use self::show::{Shown, View};
 use crate::bound::{ColumnId, Modify, ModifyKind, Query, Rel};
-use crate::parse::{self, command};
 use crate::modify;
+use crate::parse::{self, command};
 use crate::relational::build::describe::modify_description;
 use crate::relational::operators::modify::ModifyPlan;
 use crate::relational::plan::Plan as RelationalPlan;
 use crate::relational::scope::plan_noted;
 use crate::relational::{QueryPlan, QueryScope};
-use crate::statement::{DataPlan, Parsed, Plan, PlannedQuery, Planner, Prepared, ResultColumn, StatementContext};
+use crate::statement::{DataPlan, Parsed, PlannedQuery, Planner, Prepared, ResultColumn, StatementContext};
 use crate::types::calendar::from_unix_ms;
 use crate::types::to_text;
 use crate::{SqlError, SqlResult, SqlState, Type, eval};
@@ -53,20 +53,15 @@ impl Explain {
     /// The statement that an EXPLAIN plans.
     ///
     /// # Errors
-    /// 0A000 for a command, such as DECLARE.
+    /// 0A000 for a statement without a query to show, such as DECLARE or REFRESH.
     pub(crate) fn inner(written: &command::Explain, outer: &Parsed) -> SqlResult<Parsed> {
-        let Some(tree) = written.statement.tree() else {
-            return Err(SqlError::unsupported("EXPLAIN of this statement").hint("Explain the query itself."));
-        };
-        // What fills a new table is planned like the query itself.
-        let tree = match tree {
-            Statement::CreateTable(CreateTable { query: Some(query), .. }) => Statement::Query(query.clone()),
-            Statement::CreateView(CreateView {
-                materialized: true,
-                query,
-                ..
-            }) => Statement::Query(query.clone()),
-            other => other.clone(),
+        let unexplainable = || SqlError::unsupported("EXPLAIN of this statement").hint("Explain the query itself.");
+        let tree = match &written.statement {
+            // What fills a new table is planned like the query itself.
+            parse::Statement::Ddl(ddl) => {
+                Statement::Query(Box::new(ddl.source_query().ok_or_else(unexplainable)?.clone()))
+            }
+            other => other.tree().ok_or_else(unexplainable)?.clone(),
         };
         Ok(Parsed {
             ast: Arc::new(parse::Statement::Query(Box::new(tree))),
@@ -78,16 +73,10 @@ impl Explain {
     /// Binds the options.
     ///
     /// # Errors
-    /// Options that are unknown, or contradict each other; statements that have no plan.
+    /// Options that are unknown, or contradict each other.
     pub(crate) fn new(written: &command::Explain, offset: u32, inner: Prepared) -> SqlResult<Explain> {
         let options = Options::of(&written.options, offset)?;
-        if let Plan::Ddl(_) = &*inner.plan {
-            return Err(
-                SqlError::new(SqlState::SYNTAX_ERROR, "this statement cannot be explained")
-                    .hint("EXPLAIN takes SELECT, INSERT, UPDATE, DELETE and VALUES."),
-            );
-        }
-        let makes_table = matches!(written.statement.tree(), Some(Statement::CreateTable(_) | Statement::CreateView(_)));
+        let makes_table = matches!(written.statement, parse::Statement::Ddl(_));
         if makes_table && (options.analyze || options.locks) {
             return Err(SqlError::unsupported("EXPLAIN ANALYZE of CREATE TABLE AS").hint("Explain the query itself."));
         }

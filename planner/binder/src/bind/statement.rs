@@ -290,11 +290,17 @@ fn kind_of(ast: &sql::Statement) -> SqlResult<StatementKind> {
     }
 }
 
-/// The tree of a statement; 0A000, naming its first word, for one that has none to bind.
+/// The tree of a statement; 0A000, naming its tag or first word, for one that has none to bind.
 pub(super) fn tree_of(statement: &Parsed) -> SqlResult<&sql::Statement> {
+    if let crate::parse::Statement::Ddl(ddl) = &*statement.ast {
+        return Err(SqlError::unsupported(format!("{} in this place", ddl.tag())));
+    }
     statement.ast.tree().ok_or_else(|| {
         let verb = statement.text.split(|c: char| !c.is_ascii_alphabetic()).next();
-        SqlError::unsupported(format!("{} in this place", verb.unwrap_or_default().to_ascii_uppercase()))
+        SqlError::unsupported(format!(
+            "{} in this place",
+            verb.unwrap_or_default().to_ascii_uppercase()
+        ))
     })
 }
 

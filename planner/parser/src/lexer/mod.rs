@@ -9,7 +9,6 @@ mod quoted;
 
 use std::ops::Range;
 
-use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
@@ -474,13 +473,4 @@ fn operator_token(text: &str) -> Token {
 /// Whether a token is this keyword, unquoted.
 pub(crate) fn is_keyword(token: &Token, keyword: Keyword) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.keyword == keyword)
-}
-
-/// A name that users cannot write, for forms that sqlparser's tree has no node for.
-pub(crate) fn internal_name(name: &str, span: Span) -> Ident {
-    Ident {
-        value: format!("\u{1}{name}"),
-        quote_style: Some('"'),
-        span,
-    }
 }

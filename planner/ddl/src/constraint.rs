@@ -1,0 +1,412 @@
+//! New constraints of a table: keys with their indexes, checks and foreign keys.
+
+use sqlparser::ast::Ident;
+use txn::Mode;
+
+use super::Ddl;
+use super::names::{fold, ident_position};
+use super::storage_parameters::{self, Holder};
+use crate::bind::Purpose;
+use crate::catalog::{
+    Constraint, ConstraintKind, Deferral, Index, IndexKey, IndexSource, Origin, ReferentialAction, Relation, acl,
+};
+use crate::modify::derive;
+use crate::parse::ddl::{self, CheckConstraint, ForeignKeyConstraint, KeyConstraint, TableConstraint};
+use crate::{SqlError, SqlResult, SqlState};
+
+impl Ddl<'_> {
+    /// Adds constraints: the primary key first, then unique ones, checks and foreign keys, as PostgreSQL names them.
+    pub(super) async fn add_constraints(
+        &self,
+        table: &mut Relation,
+        mut pending: Vec<TableConstraint>,
+    ) -> SqlResult<()> {
+        pending.sort_by_key(|pending| match pending {
+            TableConstraint::Check(_) => 0,
+            TableConstraint::PrimaryKey(_) => 1,
+            TableConstraint::Unique(_) => 2,
+            TableConstraint::ForeignKey(_) => 3,
+        });
+        for constraint in &pending {
+            match constraint {
+                TableConstraint::PrimaryKey(key) => self.add_primary_key(table, key).await?,
+                TableConstraint::Unique(key) => self.add_unique(table, key).await?,
+                TableConstraint::Check(check) => self.add_check(table, check).await?,
+                TableConstraint::ForeignKey(key) => self.add_foreign_key(table, key).await?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_primary_key(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
+        storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
+        if table.indexes.iter().any(|index| table.is_primary(index)) {
+            return Err(SqlError::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                format!("multiple primary keys for table \"{}\" are not allowed", table.name),
+            )
+            .at(constraint.columns.first().and_then(ident_position)));
+        }
+        let positions = self.key_columns(table, &constraint.columns)?;
+        for position in &positions {
+            table.columns[*position as usize].not_null = true;
+        }
+        let name = self.constraint_name(table, constraint.name.as_ref().map(fold), "", "pkey")?;
+        let include = self.key_columns(table, &constraint.include)?;
+        let deferral = deferral_of(constraint.deferral);
+        let is_key = deferral == Deferral::Never;
+        let index = self
+            .add_index(table, &name, &positions, is_key, true, false, include)
+            .await?;
+        mark_deferrable(table, index, deferral);
+        table.constraints.push(Constraint {
+            id: self.allocate_oid().await?,
+            name,
+            kind: ConstraintKind::PrimaryKey { index },
+            deferral,
+            is_unproven: false,
+            comment: None,
+            origin: Origin::default(),
+        });
+        Ok(())
+    }
+
+    async fn add_unique(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
+        storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
+        let positions = self.key_columns(table, &constraint.columns)?;
+        let names: Vec<String> = constraint.columns.iter().chain(&constraint.include).map(fold).collect();
+        let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &names.join("_"), "key")?;
+        let include = self.key_columns(table, &constraint.include)?;
+        let index = self
+            .add_index(
+                table,
+                &name,
+                &positions,
+                false,
+                true,
+                constraint.nulls_not_distinct,
+                include,
+            )
+            .await?;
+        let deferral = deferral_of(constraint.deferral);
+        mark_deferrable(table, index, deferral);
+        table.constraints.push(Constraint {
+            id: self.allocate_oid().await?,
+            name,
+            kind: ConstraintKind::Unique { index },
+            deferral,
+            is_unproven: false,
+            comment: None,
+            origin: Origin::default(),
+        });
+        Ok(())
+    }
+
+    pub(super) async fn add_check(&self, table: &mut Relation, constraint: &CheckConstraint) -> SqlResult<()> {
+        let expression = self.text_over(table, &constraint.expr);
+        let used = {
+            let bound = self.expression_over(table, &expression, Purpose::Check)?;
+            let mut used: Vec<u16> = derive::reads(&bound.expr, &bound.columns)
+                .iter()
+                .map(|path| path.column)
+                .collect();
+            used.dedup();
+            used
+        };
+        let second = match used.as_slice() {
+            [column] => table.columns[*column as usize].name.clone(),
+            _ => String::new(),
+        };
+        let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &second, "check")?;
+        let id = self.allocate_oid().await?;
+        table.constraints.push(Constraint {
+            id,
+            name,
+            kind: ConstraintKind::Check { expression },
+            deferral: Deferral::Never,
+            is_unproven: false,
+            comment: None,
+            origin: Origin {
+                no_inherit: constraint.no_inherit,
+                ..Origin::default()
+            },
+        });
+        Ok(())
+    }
+
+    async fn add_foreign_key(&self, table: &mut Relation, constraint: &ForeignKeyConstraint) -> SqlResult<()> {
+        let positions = self.key_columns(table, &constraint.columns).map_err(|error| {
+            error.with_message(|message| message.replace("named in key", "referenced in foreign key constraint"))
+        })?;
+        let own_name = super::names::parts(&constraint.table)?;
+        let is_self = own_name.last() == Some(&table.name) && self.find(&constraint.table).is_err();
+        let parent = if is_self {
+            table.clone()
+        } else {
+            let parent = self.find_table(&constraint.table)?;
+            // Whoever refers to a table finds out which keys it has.
+            self.check_privilege(parent.guarded(), &parent.name, acl::REFERENCES)?;
+            match parent.id == table.id {
+                true => table.clone(),
+                false => Relation::clone(parent),
+            }
+        };
+        self.check_persistence(table, &parent)?;
+        if !is_self && parent.id != table.id {
+            self.lock_table(&parent, Mode::ShareRowExclusive).await?;
+        }
+        let referenced = if constraint.referenced.is_empty() {
+            let Some(primary) = parent.indexes.iter().find(|index| parent.is_primary(index)) else {
+                return Err(SqlError::new(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("there is no primary key for referenced table \"{}\"", parent.name),
+                ));
+            };
+            if primary.deferrable {
+                return Err(SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!(
+                        "cannot use a deferrable primary key for referenced table \"{}\"",
+                        parent.name
+                    ),
+                ));
+            }
+            column_positions(primary)
+        } else {
+            self.referenced_columns(&parent, constraint)?
+        };
+        if referenced.len() != positions.len() {
+            return Err(SqlError::new(
+                SqlState::INVALID_FOREIGN_KEY,
+                "number of referencing and referenced columns for foreign key disagree",
+            ));
+        }
+        let mut keys = parent
+            .indexes
+            .iter()
+            .filter(|index| index.unique && is_key_of(index, &referenced));
+        let has_deferrable = keys.clone().any(|index| index.deferrable);
+        if !keys.any(|index| !index.deferrable) {
+            if has_deferrable {
+                return Err(SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!(
+                        "cannot use a deferrable unique constraint for referenced table \"{}\"",
+                        parent.name
+                    ),
+                ));
+            }
+            return Err(SqlError::new(
+                SqlState::INVALID_FOREIGN_KEY,
+                format!(
+                    "there is no unique constraint matching given keys for referenced table \"{}\"",
+                    parent.name
+                ),
+            ));
+        }
+        let columns: Vec<String> = constraint.columns.iter().map(fold).collect();
+        let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &columns.join("_"), "fkey")?;
+        let own: &Relation = table;
+        check_comparable(&name, (own, &positions), (&parent, &referenced))?;
+        let kind = ConstraintKind::Foreign {
+            columns: positions,
+            table: parent.id,
+            referenced,
+            on_delete: referential_action(constraint.on_delete),
+            on_update: referential_action(constraint.on_update),
+            match_full: constraint.match_full,
+        };
+        let id = self.allocate_oid().await?;
+        table.constraints.push(Constraint {
+            id,
+            name,
+            kind,
+            deferral: deferral_of(constraint.deferral),
+            is_unproven: false,
+            comment: None,
+            origin: Origin::default(),
+        });
+        Ok(())
+    }
+
+    fn referenced_columns(&self, parent: &Relation, constraint: &ForeignKeyConstraint) -> SqlResult<Vec<u16>> {
+        constraint
+            .referenced
+            .iter()
+            .map(|ident| {
+                let name = fold(ident);
+                parent
+                    .live_columns()
+                    .find(|(_, column)| column.name == name)
+                    .map(|(position, _)| position)
+                    .ok_or_else(|| {
+                        SqlError::new(
+                            SqlState::UNDEFINED_COLUMN,
+                            format!("column \"{name}\" referenced in foreign key constraint does not exist"),
+                        )
+                    })
+            })
+            .collect()
+    }
+
+    /// Positions of key columns by name, or 42703 as constraints say it.
+    fn key_columns(&self, table: &Relation, names: &[Ident]) -> SqlResult<Vec<u16>> {
+        let mut positions = Vec::with_capacity(names.len());
+        for name in names.iter().map(fold) {
+            let position = table
+                .live_columns()
+                .find(|(_, column)| column.name == name)
+                .map(|(position, _)| position)
+                .ok_or_else(|| {
+                    SqlError::new(
+                        SqlState::UNDEFINED_COLUMN,
+                        format!("column \"{name}\" named in key does not exist"),
+                    )
+                })?;
+            if positions.contains(&position) {
+                return Err(SqlError::new(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column \"{name}\" appears twice in primary key constraint"),
+                ));
+            }
+            positions.push(position);
+        }
+        Ok(positions)
+    }
+
+    /// The name a constraint was given, checked for duplicates, or the one PostgreSQL would choose.
+    fn constraint_name(&self, table: &Relation, given: Option<String>, second: &str, label: &str) -> SqlResult<String> {
+        let taken: Vec<String> = table
+            .constraints
+            .iter()
+            .map(|constraint| constraint.name.clone())
+            .chain(table.indexes.iter().map(|index| index.name.clone()))
+            .chain([table.name.clone()])
+            .collect();
+        match given {
+            Some(name) if table.constraints.iter().any(|constraint| constraint.name == name) => Err(SqlError::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("constraint \"{name}\" for relation \"{}\" already exists", table.name),
+            )),
+            Some(name) => Ok(name),
+            None => Ok(self.choose_name(table.schema, &table.name, second, label, &taken)),
+        }
+    }
+
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "the facts of an index, named at the one call each"
+    )]
+    async fn add_index(
+        &self,
+        table: &mut Relation,
+        name: &str,
+        columns: &[u16],
+        primary: bool,
+        unique: bool,
+        nulls_not_distinct: bool,
+        include: Vec<u16>,
+    ) -> SqlResult<u32> {
+        if self.is_taken(table.schema, name) || name == table.name {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_TABLE,
+                format!("relation \"{name}\" already exists"),
+            ));
+        }
+        let id = self.allocate_oid().await?;
+        let keys = columns
+            .iter()
+            .map(|position| IndexKey {
+                source: IndexSource::Column(*position),
+                ty: table.columns[*position as usize].ty,
+                descending: false,
+                nulls_first: false,
+            })
+            .collect();
+        table.indexes.push(Index {
+            id,
+            name: name.to_string(),
+            unique,
+            primary,
+            nulls_not_distinct,
+            deferrable: false,
+            keys,
+            include,
+            predicate: None,
+            comment: None,
+            origin: Origin::default(),
+        });
+        Ok(id)
+    }
+}
+
+/// 42804 unless the columns of a foreign key can be compared with those that it refers to.
+pub(super) fn check_comparable(
+    name: &str,
+    (table, columns): (&Relation, &[u16]),
+    (parent, referenced): (&Relation, &[u16]),
+) -> SqlResult<()> {
+    for (own, other) in columns.iter().zip(referenced) {
+        let (own, other) = (&table.columns[usize::from(*own)], &parent.columns[usize::from(*other)]);
+        if crate::functions::equality_between(own.ty, other.ty).is_none() {
+            return Err(SqlError::new(
+                SqlState::DATATYPE_MISMATCH,
+                format!("foreign key constraint \"{name}\" cannot be implemented"),
+            )
+            .detail(format!(
+                "Key columns \"{}\" and \"{}\" are of incompatible types: {} and {}.",
+                own.name,
+                other.name,
+                crate::types::format_type(own.ty),
+                crate::types::format_type(other.ty)
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Columns of an index whose keys are all columns.
+fn column_positions(index: &Index) -> Vec<u16> {
+    index
+        .keys
+        .iter()
+        .filter_map(|key| match key.source {
+            IndexSource::Column(position) => Some(position),
+            IndexSource::Expression(_) => None,
+        })
+        .collect()
+}
+
+/// Whether an index's keys are exactly these columns, in any order.
+pub(super) fn is_key_of(index: &Index, columns: &[u16]) -> bool {
+    let mut keys = column_positions(index);
+    let mut wanted = columns.to_vec();
+    keys.sort_unstable();
+    wanted.sort_unstable();
+    index.predicate.is_none() && keys.len() == index.keys.len() && keys == wanted
+}
+
+fn deferral_of(written: ddl::Deferral) -> Deferral {
+    match written {
+        ddl::Deferral::Never => Deferral::Never,
+        ddl::Deferral::Immediate => Deferral::Immediate,
+        ddl::Deferral::Deferred => Deferral::Deferred,
+    }
+}
+
+/// An index whose constraint is deferrable lets a value have several rows until the constraint is looked at.
+fn mark_deferrable(table: &mut Relation, index: u32, deferral: Deferral) {
+    if let Some(index) = table.indexes.iter_mut().find(|candidate| candidate.id == index) {
+        index.deferrable = deferral != Deferral::Never;
+    }
+}
+
+fn referential_action(written: ddl::ReferentialAction) -> ReferentialAction {
+    match written {
+        ddl::ReferentialAction::NoAction => ReferentialAction::NoAction,
+        ddl::ReferentialAction::Restrict => ReferentialAction::Restrict,
+        ddl::ReferentialAction::Cascade => ReferentialAction::Cascade,
+        ddl::ReferentialAction::SetNull => ReferentialAction::SetNull,
+        ddl::ReferentialAction::SetDefault => ReferentialAction::SetDefault,
+    }
+}

@@ -1,0 +1,284 @@
+//! Table constraints, and the column constraints that abbreviate them.
+
+use sqlparser::ast::{Expr, Ident, ObjectName};
+use sqlparser::tokenizer::Token;
+
+use super::Parameter;
+use super::reader::{Parse, Reader, syntax_error, unsupported};
+use crate::{SqlError, SqlState};
+
+/// A constraint over one or more columns of a table.
+#[derive(Clone, Debug, PartialEq)]
+pub enum TableConstraint {
+    /// PRIMARY KEY
+    PrimaryKey(KeyConstraint),
+    /// UNIQUE
+    Unique(KeyConstraint),
+    /// CHECK
+    Check(CheckConstraint),
+    /// FOREIGN KEY or REFERENCES
+    ForeignKey(ForeignKeyConstraint),
+}
+
+/// A primary key or a unique constraint.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeyConstraint {
+    /// The name after CONSTRAINT.
+    pub name: Option<Ident>,
+    /// The key's columns.
+    pub columns: Vec<Ident>,
+    /// INCLUDE
+    pub include: Vec<Ident>,
+    /// NULLS NOT DISTINCT
+    pub nulls_not_distinct: bool,
+    /// Storage parameters of the index.
+    pub parameters: Vec<Parameter>,
+    /// When it is checked.
+    pub deferral: Deferral,
+}
+
+/// A check constraint.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CheckConstraint {
+    /// The name after CONSTRAINT.
+    pub name: Option<Ident>,
+    /// The condition.
+    pub expr: Box<Expr>,
+    /// NO INHERIT
+    pub no_inherit: bool,
+}
+
+/// A foreign key.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForeignKeyConstraint {
+    /// The name after CONSTRAINT.
+    pub name: Option<Ident>,
+    /// The referencing columns.
+    pub columns: Vec<Ident>,
+    /// The referenced table.
+    pub table: ObjectName,
+    /// The referenced columns; empty for the primary key.
+    pub referenced: Vec<Ident>,
+    /// MATCH FULL
+    pub match_full: bool,
+    /// ON DELETE
+    pub on_delete: ReferentialAction,
+    /// ON UPDATE
+    pub on_update: ReferentialAction,
+    /// When it is checked.
+    pub deferral: Deferral,
+}
+
+/// The action of ON DELETE or ON UPDATE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each variant is the action of its name")]
+pub enum ReferentialAction {
+    NoAction,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
+}
+
+/// When a constraint is checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deferral {
+    /// NOT DEFERRABLE
+    Never,
+    /// DEFERRABLE INITIALLY IMMEDIATE
+    Immediate,
+    /// DEFERRABLE INITIALLY DEFERRED
+    Deferred,
+}
+
+/// The clauses that may follow any constraint, in any order.
+struct Attributes {
+    deferral: Deferral,
+    not_valid: bool,
+    no_inherit: bool,
+}
+
+impl TableConstraint {
+    /// Stores the attributes, and refuses those that this kind of constraint cannot have.
+    fn with(mut self, attributes: &Attributes) -> Parse<Self> {
+        let not_valid = attributes.not_valid.then_some("NOT VALID");
+        let no_inherit = attributes.no_inherit.then_some("NO INHERIT");
+        let (kind, refused) = match &self {
+            Self::PrimaryKey(_) => ("PRIMARY KEY", not_valid.or(no_inherit)),
+            Self::Unique(_) => ("UNIQUE", not_valid.or(no_inherit)),
+            Self::ForeignKey(_) => ("FOREIGN KEY", no_inherit),
+            Self::Check(_) => (
+                "CHECK",
+                (attributes.deferral != Deferral::Never).then_some("DEFERRABLE"),
+            ),
+        };
+        if let Some(attribute) = refused {
+            let message = format!("{kind} constraints cannot be marked {attribute}");
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
+        }
+        match &mut self {
+            Self::PrimaryKey(key) | Self::Unique(key) => key.deferral = attributes.deferral,
+            Self::ForeignKey(key) => key.deferral = attributes.deferral,
+            Self::Check(check) => check.no_inherit = attributes.no_inherit,
+        }
+        Ok(self)
+    }
+}
+
+impl Reader<'_, '_> {
+    pub(super) fn is_at_table_constraint(&self) -> bool {
+        // EXCLUDE is not reserved: it may name a column.
+        let is_exclusion = self.is_at("exclude using") || self.is_at("exclude") && *self.peek(1) == Token::LParen;
+        let starts = ["constraint", "primary", "unique", "check", "foreign"];
+        is_exclusion || starts.iter().any(|word| self.is_at(word))
+    }
+
+    /// Returns the constraint, and whether it is marked NOT VALID.
+    pub(super) fn table_constraint(&mut self) -> Parse<(TableConstraint, bool)> {
+        let name = self.clause("constraint", Self::ident)?;
+        self.refuse(&[
+            ("exclude", "an exclusion constraint"),
+            ("primary key using index", "PRIMARY KEY USING INDEX"),
+            ("unique using index", "UNIQUE USING INDEX"),
+        ])?;
+        let constraint = if self.eat("primary key") {
+            TableConstraint::PrimaryKey(self.key(name, None)?)
+        } else if self.eat("unique") {
+            TableConstraint::Unique(self.key(name, None)?)
+        } else if self.eat("foreign key") {
+            let columns = self.parenthesized_list(Self::ident)?;
+            TableConstraint::ForeignKey(self.references(name, columns)?)
+        } else {
+            TableConstraint::Check(self.check(name)?)
+        };
+        let attributes = self.attributes()?;
+        Ok((constraint.with(&attributes)?, attributes.not_valid))
+    }
+
+    pub(super) fn column_constraint(&mut self, name: Option<Ident>, column: &Ident) -> Parse<TableConstraint> {
+        let constraint = if self.eat("primary key") {
+            TableConstraint::PrimaryKey(self.key(name, Some(column))?)
+        } else if self.eat("unique") {
+            TableConstraint::Unique(self.key(name, Some(column))?)
+        } else if self.is_at("references") {
+            TableConstraint::ForeignKey(self.references(name, vec![column.clone()])?)
+        } else {
+            let mut check = self.check(name)?;
+            check.no_inherit = self.eat("no inherit");
+            return Ok(TableConstraint::Check(check));
+        };
+        constraint.with(&self.attributes()?)
+    }
+
+    /// The rest of PRIMARY KEY or UNIQUE; `column` is given for a column constraint.
+    fn key(&mut self, name: Option<Ident>, column: Option<&Ident>) -> Parse<KeyConstraint> {
+        let nulls_not_distinct = self.nulls_not_distinct();
+        let columns = match column {
+            Some(column) => vec![column.clone()],
+            None => self.parenthesized_list(Self::ident)?,
+        };
+        let include = self.list_clause("include", Self::ident)?;
+        let parameters = self.list_clause("with", Self::parameter)?;
+        self.tablespace("using index tablespace")?;
+        Ok(KeyConstraint {
+            name,
+            columns,
+            include,
+            nulls_not_distinct,
+            parameters,
+            deferral: Deferral::Never,
+        })
+    }
+
+    /// `[NULLS [NOT] DISTINCT]`
+    pub(super) fn nulls_not_distinct(&mut self) -> bool {
+        self.choose(&[("nulls distinct", false), ("nulls not distinct", true)]) == Some(true)
+    }
+
+    fn check(&mut self, name: Option<Ident>) -> Parse<CheckConstraint> {
+        self.expect("check")?;
+        Ok(CheckConstraint {
+            name,
+            expr: Box::new(self.parenthesized(Self::expr)?),
+            no_inherit: false,
+        })
+    }
+
+    fn references(&mut self, name: Option<Ident>, columns: Vec<Ident>) -> Parse<ForeignKeyConstraint> {
+        self.expect("references")?;
+        let table = self.name()?;
+        let referenced = self.optional_list(Self::ident)?;
+        self.refuse(&[("match partial", "MATCH PARTIAL")])?;
+        let match_full = self.choose(&[("match full", true), ("match simple", false)]) == Some(true);
+        let (mut on_delete, mut on_update) = (ReferentialAction::NoAction, ReferentialAction::NoAction);
+        loop {
+            if self.eat("on delete") {
+                on_delete = self.referential_action()?;
+            } else if self.eat("on update") {
+                on_update = self.referential_action()?;
+            } else {
+                break;
+            }
+        }
+        Ok(ForeignKeyConstraint {
+            name,
+            columns,
+            table,
+            referenced,
+            match_full,
+            on_delete,
+            on_update,
+            deferral: Deferral::Never,
+        })
+    }
+
+    fn referential_action(&mut self) -> Parse<ReferentialAction> {
+        let action = self.expect_one(&[
+            ("no action", ReferentialAction::NoAction),
+            ("restrict", ReferentialAction::Restrict),
+            ("cascade", ReferentialAction::Cascade),
+            ("set null", ReferentialAction::SetNull),
+            ("set default", ReferentialAction::SetDefault),
+        ])?;
+        match self.peek(0) {
+            Token::LParen => unsupported("a column list after SET NULL or SET DEFAULT"),
+            _ => Ok(action),
+        }
+    }
+
+    fn attributes(&mut self) -> Parse<Attributes> {
+        let (mut is_deferrable, mut is_deferred) = (None, None);
+        let (mut not_valid, mut no_inherit) = (false, false);
+        loop {
+            let at = self.location();
+            if let Some(value) = self.choose(&[("deferrable", true), ("not deferrable", false)]) {
+                if is_deferrable.replace(value).is_some() {
+                    return syntax_error("multiple DEFERRABLE/NOT DEFERRABLE clauses not allowed", at);
+                }
+            } else if let Some(value) = self.choose(&[("initially deferred", true), ("initially immediate", false)]) {
+                if is_deferred.replace(value).is_some() {
+                    return syntax_error("multiple INITIALLY IMMEDIATE/DEFERRED clauses not allowed", at);
+                }
+            } else if self.eat("not valid") {
+                not_valid = true;
+            } else if self.eat("no inherit") {
+                no_inherit = true;
+            } else {
+                break;
+            }
+            if (is_deferrable, is_deferred) == (Some(false), Some(true)) {
+                return syntax_error("constraint declared INITIALLY DEFERRED must be DEFERRABLE", at);
+            }
+        }
+        let deferral = match (is_deferrable, is_deferred) {
+            (_, Some(true)) => Deferral::Deferred,
+            (Some(true), _) => Deferral::Immediate,
+            _ => Deferral::Never,
+        };
+        Ok(Attributes {
+            deferral,
+            not_valid,
+            no_inherit,
+        })
+    }
+}

@@ -1,0 +1,178 @@
+//! DDL: the syntax tree of every statement that defines, changes or drops an object, and its parser.
+//!
+//! ```text
+//!   tokens ── parse ──► Ddl::CreateTable(CreateTable { name, elements, … })
+//!               │
+//!               └─ expressions, type names and queries: sqlparser
+//! ```
+//!
+//! Each file holds the nodes of one family of statements and the functions that parse them by recursive descent. A new
+//! statement needs a variant of [`Ddl`] with its tag, a parse function, and a handler.
+//!
+//! The text has passed the grammar check, so syntax that is not recognized here is valid PostgreSQL and raises 0A000.
+//!
+//! Invariants
+//!  - DDL1 Every field of the tree is read by its handler. Hints without an effect on results (`UNLOGGED`, `COST`) are
+//!    consumed by the parser and leave no field.
+//!  - DDL2 No name has a special meaning: a statement is identified by its variant alone.
+
+mod alter_table;
+mod column;
+mod comment;
+mod constraint;
+mod database;
+mod dispatch;
+mod drop;
+mod function;
+mod index;
+mod lock;
+mod parameter;
+mod partition;
+mod privilege;
+mod reader;
+mod role;
+mod schema;
+mod sequence;
+mod table;
+#[cfg(test)]
+mod tests;
+mod user_type;
+mod view;
+
+pub use alter_table::{AlterTable, AlterTableAction, ColumnChange, HierarchyChange, IdentityChange, RelationClass};
+pub use column::{ColumnDef, ColumnOption, Generated};
+pub use comment::{Comment, CommentTarget};
+pub use constraint::{
+    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, ReferentialAction, TableConstraint,
+};
+pub use database::{AlterDatabase, CreateDatabase, DatabaseChange, DatabaseOption, DropDatabase};
+pub(crate) use dispatch::parse;
+pub use drop::{DropClass, DropObjects};
+pub use function::{
+    AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
+    FunctionName, FunctionResult, Parallel, Volatility,
+};
+pub use index::{CreateIndex, DropIndex, IndexElement, RenameIndex};
+pub use lock::{Lock, LockMode, TableRef, Truncate};
+pub use parameter::Parameter;
+pub use partition::{PartitionBound, PartitionBy, PartitionOf, RangeValue};
+pub use privilege::{DefaultClass, DefaultPrivileges, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList};
+
+pub use role::{
+    AlterRole, AlterRoleSetting, CreateRole, DropRole, ReassignOwned, RoleChange, RoleOptions, RoleSpec, SettingChange,
+};
+pub use schema::{AlterSchema, CreateExtension, CreateSchema, SchemaChange};
+pub use sequence::{AlterSequence, CreateSequence, Restart, SequenceOptions};
+pub(crate) use table::select_into;
+pub use table::{CreateTable, CreateTableAs, LikeOptions, OnCommit, TableElement};
+pub use user_type::{
+    AlterType, Attribute, CreateDomain, CreateType, DomainCheck, LabelPosition, TypeChange, TypeDefinition,
+};
+pub use view::{CreateMaterializedView, CreateView, Refresh};
+
+/// A DDL statement.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "each variant is the command of its name")]
+pub enum Ddl {
+    AlterDatabase(AlterDatabase),
+    AlterDefaultPrivileges(DefaultPrivileges),
+    AlterFunction(AlterFunction),
+    AlterRole(AlterRole),
+    AlterRoleSetting(AlterRoleSetting),
+    AlterSchema(AlterSchema),
+    AlterSequence(AlterSequence),
+    AlterTable(AlterTable),
+    AlterType(AlterType),
+    Comment(Comment),
+    CreateDatabase(CreateDatabase),
+    CreateDomain(Box<CreateDomain>),
+    CreateExtension(CreateExtension),
+    CreateFunction(Box<CreateFunction>),
+    CreateIndex(Box<CreateIndex>),
+    CreateMaterializedView(CreateMaterializedView),
+    CreateRole(CreateRole),
+    CreateSchema(CreateSchema),
+    CreateSequence(CreateSequence),
+    CreateTable(CreateTable),
+    CreateTableAs(CreateTableAs),
+    CreateType(CreateType),
+    CreateView(CreateView),
+    Drop(DropObjects),
+    DropDatabase(DropDatabase),
+    DropFunction(DropFunction),
+    DropIndex(DropIndex),
+    DropOwned(Vec<RoleSpec>),
+    DropRole(DropRole),
+    Grant(Grant),
+    GrantRole(GrantRole),
+    Lock(Lock),
+    ReassignOwned(ReassignOwned),
+    Refresh(Refresh),
+    RenameIndex(RenameIndex),
+    Truncate(Truncate),
+}
+
+impl Ddl {
+    /// Returns the command tag, which also names the statement in errors.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            Ddl::AlterDatabase(_) => "ALTER DATABASE",
+            Ddl::AlterDefaultPrivileges(_) => "ALTER DEFAULT PRIVILEGES",
+            Ddl::AlterFunction(_) => "ALTER FUNCTION",
+            Ddl::AlterRole(_) | Ddl::AlterRoleSetting(_) => "ALTER ROLE",
+            Ddl::AlterSchema(_) => "ALTER SCHEMA",
+            Ddl::AlterSequence(_) => "ALTER SEQUENCE",
+            Ddl::AlterTable(alter) => alter.class.tag(),
+            Ddl::AlterType(alter) if alter.is_domain => "ALTER DOMAIN",
+            Ddl::AlterType(_) => "ALTER TYPE",
+            Ddl::Comment(_) => "COMMENT",
+            Ddl::CreateDatabase(_) => "CREATE DATABASE",
+            Ddl::CreateDomain(_) => "CREATE DOMAIN",
+            Ddl::CreateExtension(_) => "CREATE EXTENSION",
+            Ddl::CreateFunction(_) => "CREATE FUNCTION",
+            Ddl::CreateIndex(_) => "CREATE INDEX",
+            Ddl::CreateMaterializedView(_) => "CREATE MATERIALIZED VIEW",
+            Ddl::CreateRole(_) => "CREATE ROLE",
+            Ddl::CreateSchema(_) => "CREATE SCHEMA",
+            Ddl::CreateSequence(_) => "CREATE SEQUENCE",
+            Ddl::CreateTable(_) => "CREATE TABLE",
+            Ddl::CreateTableAs(_) => "CREATE TABLE AS",
+            Ddl::CreateType(_) => "CREATE TYPE",
+            Ddl::CreateView(_) => "CREATE VIEW",
+            Ddl::Drop(drop) => drop.class.tag(),
+            Ddl::DropDatabase(_) => "DROP DATABASE",
+            Ddl::DropFunction(_) => "DROP FUNCTION",
+            Ddl::DropIndex(_) => "DROP INDEX",
+            Ddl::DropOwned(_) => "DROP OWNED",
+            Ddl::DropRole(_) => "DROP ROLE",
+            Ddl::Grant(grant) if grant.action.is_grant() => "GRANT",
+            Ddl::Grant(_) => "REVOKE",
+            Ddl::GrantRole(grant) if grant.action.is_grant() => "GRANT ROLE",
+            Ddl::GrantRole(_) => "REVOKE ROLE",
+            Ddl::Lock(_) => "LOCK TABLE",
+            Ddl::ReassignOwned(_) => "REASSIGN OWNED",
+            Ddl::Refresh(_) => "REFRESH MATERIALIZED VIEW",
+            Ddl::RenameIndex(_) => "ALTER INDEX",
+            Ddl::Truncate(_) => "TRUNCATE TABLE",
+        }
+    }
+
+    /// Returns the command's name if it may not run inside a transaction block.
+    pub fn forbidden_in_block(&self) -> Option<&'static str> {
+        match self {
+            Ddl::CreateDatabase(_) | Ddl::DropDatabase(_) => Some(self.tag()),
+            Ddl::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
+            Ddl::DropIndex(drop) if drop.concurrently => Some("DROP INDEX CONCURRENTLY"),
+            _ => None,
+        }
+    }
+
+    /// Returns the query that fills a new table or materialized view, which is what EXPLAIN shows of the statement.
+    pub fn source_query(&self) -> Option<&sqlparser::ast::Query> {
+        match self {
+            Ddl::CreateTableAs(create) => Some(&create.query),
+            Ddl::CreateMaterializedView(create) => Some(&create.query),
+            _ => None,
+        }
+    }
+}
