@@ -175,6 +175,10 @@ mod tests {
     use super::*;
     use crate::types::Command;
 
+    fn is_refused<T>(decoded: Result<T, EngineError>) -> bool {
+        matches!(decoded, Err(EngineError::Corrupted(_)))
+    }
+
     proptest! {
         #[test]
         fn entries_survive_encoding(term: u64, index: u64, bytes: Vec<u8>, kind in 0..3u8) {
@@ -190,10 +194,51 @@ mod tests {
         }
 
         #[test]
-        fn damaged_bytes_are_refused_and_not_trusted(bytes: Vec<u8>) {
-            let _ = decode_entry(1, &bytes);
-            let _ = decode_vote(&bytes);
-            let _ = decode_log_id(&bytes);
+        fn votes_and_log_ids_of_another_length_are_refused(term: u64, other: u64, committed: bool, size in 0..40usize) {
+            let leader = openraft::impls::leader_id_std::LeaderId { term, voted_for: other };
+            let vote = Vote::from_leader_id(leader, committed);
+            let id = log_id(term, other);
+            let resized = |bytes: &[u8]| [bytes, &[0; 40]].concat()[..size].to_vec();
+            prop_assert_eq!(decode_vote(&resized(&encode_vote(&vote))).ok(), (size == 17).then_some(vote));
+            prop_assert_eq!(decode_log_id(&resized(&encode_log_id(&id))).ok(), (size == 16).then_some(id));
+        }
+
+        #[test]
+        fn a_vote_with_an_unknown_flag_is_refused(head: [u8; 16], flag in 2..=u8::MAX) {
+            prop_assert!(is_refused(decode_vote(&[&head[..], &[flag]].concat())));
+        }
+
+        /// A command is opaque here: damage inside of one is for the storage engine's checksums to find.
+        #[test]
+        fn damaged_entries_are_refused(term: u64, index: u64, unknown_kind in 3..=u8::MAX, extra: u8) {
+            let encoded = |payload| {
+                let mut bytes = Vec::new();
+                encode_entry(&Entry::new(log_id(term, index), payload), &mut bytes).unwrap();
+                bytes
+            };
+            let blank = encoded(Payload::Blank);
+            let membership = openraft::Membership::new_with_defaults(vec![[1, term].into()], [index]);
+            for whole in [&blank, &encoded(Payload::Membership(membership))] {
+                for size in 0..whole.len() {
+                    prop_assert!(is_refused(decode_entry(index, &whole[..size])), "cut to {} bytes", size);
+                }
+                prop_assert!(is_refused(decode_entry(index, &[&[unknown_kind], &whole[1..]].concat())));
+            }
+            prop_assert!(is_refused(decode_entry(index, &[&blank[..], &[extra]].concat())));
+        }
+
+        #[test]
+        fn arbitrary_bytes_are_refused_or_decode_to_what_encodes_alike(kind in 0..4u8, rest: Vec<u8>) {
+            let bytes = [&[kind], &rest[..]].concat();
+            match decode_entry(1, &bytes) {
+                Ok(entry) => {
+                    let mut again = Vec::new();
+                    encode_entry(&entry, &mut again).unwrap();
+                    prop_assert_eq!(&again[..ENTRY_HEAD_BYTES], &bytes[..ENTRY_HEAD_BYTES]);
+                    prop_assert_eq!(decode_entry(1, &again).unwrap(), entry);
+                }
+                refused => prop_assert!(is_refused(refused)),
+            }
         }
 
         #[test]
