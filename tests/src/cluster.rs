@@ -25,26 +25,22 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use checkers::replicas::Replicas;
-use parking_lot::Mutex;
-use rand::Rng;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_postgres::{Client, NoTls};
 
+pub use crate::PATIENCE;
 use crate::binary;
+use crate::ports::Ports;
 use crate::wires::Wires;
 
 /// Options of nodes that purge their logs after a few thousand transactions: who lacks more than that is sent a snapshot.
 pub const SHORT_LOG: [&str; 2] = ["--log-bytes", "262144"];
 
-/// Longest time until a node serves, or everything has its replicas.
-pub const PATIENCE: Duration = Duration::from_secs(90);
 /// Time between two looks at something that is waited for.
 const LOOK: Duration = Duration::from_millis(50);
-/// Ports are taken below the range from which outgoing connections get theirs: a restarted node finds its own free.
-const PORTS: std::ops::Range<u16> = 15_000..32_000;
 /// Lines of each log that are printed when a test fails.
 const LOG_LINES: usize = 60;
 
@@ -62,31 +58,10 @@ struct Process {
     sql: u16,
     http: u16,
     node: u16,
+    _reserved: Ports,
     options: Vec<String>,
     environment: Vec<(&'static str, OsString)>,
     child: Option<Child>,
-}
-
-fn free_port() -> Result<u16> {
-    free_ports(1)
-}
-
-/// The first of so many free ports in a row.
-///
-/// # Errors
-/// If none are found.
-pub fn free_ports(count: u16) -> Result<u16> {
-    /// Nobody listens on the ports of a node that has not started yet, or was killed.
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut random = rand::rng();
-    let is_free = |port: u16| GIVEN.lock().insert(port) && std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
-    for _ in 0..1000 {
-        let first = random.random_range(PORTS);
-        if (first..first + count).all(is_free) {
-            return Ok(first);
-        }
-    }
-    bail!("no port is free")
 }
 
 impl Cluster {
@@ -171,10 +146,12 @@ impl Cluster {
     pub fn add(&mut self, options: &[&str]) -> Result<usize> {
         let mut all = self.options.clone();
         all.extend(options.iter().map(ToString::to_string));
+        let ports = Ports::reserve(3)?;
         self.nodes.push(Process {
-            sql: free_port()?,
-            http: free_port()?,
-            node: free_port()?,
+            sql: ports.first(),
+            http: ports.first() + 1,
+            node: ports.first() + 2,
+            _reserved: ports,
             options: all,
             environment: Vec::new(),
             child: None,
@@ -445,7 +422,7 @@ impl Cluster {
             let status = head.split(' ').nth(1).context("an answer has a status")?.parse()?;
             Ok((status, body.to_owned()))
         };
-        tokio::time::timeout(Duration::from_secs(10), asked).await?
+        tokio::time::timeout(PATIENCE, asked).await?
     }
 
     /// Kills a node with SIGKILL, and waits until it is gone.

@@ -4,14 +4,12 @@
 //! step begins. So nothing here measures time.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use anyhow::{Result, bail};
 use tokio::task::JoinHandle;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
-/// Longest that anything may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::PATIENCE;
 
 /// What a step came to.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,11 +2,14 @@
 
 pub mod cluster;
 pub mod interleaving;
+mod policy;
+pub mod ports;
 pub mod postgres;
 pub mod wires;
 pub mod workload;
 
 pub use checkers;
+pub use policy::{PATIENCE, SEED, amount, fresh_seed, is_client_missing, is_missing, skip, within};
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -15,23 +18,14 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, bail};
 use tokio_postgres::{Client, NoTls};
 
-/// Says loudly that something was not tested, and why.
-pub fn skip(why: &str) {
-    println!("!! NOT TESTED: {why}");
-    eprintln!("!! NOT TESTED: {why}");
-}
-
-/// What a long test is asked for by its variable. `None`, said loudly, where it is not set: then nothing is run.
-pub fn asked(variable: &str, what: &str) -> Option<u64> {
-    let asked = std::env::var(variable).ok().and_then(|text| text.parse().ok());
-    if asked.is_none() {
-        skip(&format!("{what} where {variable} is set (`make soak`)"));
-    }
-    asked
-}
-
-/// Compiles `shims/NAME.c` into a library for LD_PRELOAD in a folder; `None` where there is no C compiler.
+/// Compiles `shims/NAME.c` into a library for LD_PRELOAD in a folder. Without a C compiler, calls [`skip`] and returns `None`.
+///
+/// # Panics
+/// If the source does not compile.
 pub fn shim(name: &str, folder: &Path) -> Option<PathBuf> {
+    if is_missing("a C compiler (cc)", Command::new("cc").arg("-v")) {
+        return None;
+    }
     let library = folder.join(format!("{name}.so"));
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("shims/{name}.c"));
     let compiled = Command::new("cc")
@@ -39,7 +33,11 @@ pub fn shim(name: &str, folder: &Path) -> Option<PathBuf> {
         .args([&library, &source])
         .arg("-ldl")
         .status();
-    compiled.is_ok_and(|status| status.success()).then_some(library)
+    assert!(
+        compiled.is_ok_and(|status| status.success()),
+        "{name}.c does not compile"
+    );
+    Some(library)
 }
 
 /// A running server; killed when dropped.
@@ -213,11 +211,14 @@ impl Drop for Server {
     }
 }
 
-/// The `cambium` binary of this build: tests run from `target/PROFILE/deps`.
+/// The binary under test: `CAMBIUM_BINARY`, or that of this build, whose tests run from `target/PROFILE/deps`.
 ///
 /// # Errors
 /// If it was not built.
 pub fn binary() -> Result<PathBuf> {
+    if let Some(binary) = std::env::var_os("CAMBIUM_BINARY") {
+        return Ok(binary.into());
+    }
     let test = std::env::current_exe()?;
     let profile = test
         .parent()

@@ -3,32 +3,34 @@
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use tokio_postgres::{Client, NoTls};
 
+use crate::PATIENCE;
+use crate::ports::Ports;
+
 /// Where Debian keeps them.
 const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
-/// How long it may take to start.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running PostgreSQL; stopped when dropped.
 pub struct Postgres {
     data: PathBuf,
     account: Option<(u32, u32)>,
     port: u16,
+    _reserved: Ports,
     _directory: tempfile::TempDir,
 }
 
 impl Postgres {
-    /// Starts one on a free port; `None`, said loudly, if it is not installed.
+    /// Starts one on a free port; if it is not installed, calls [`skip`](crate::skip) and returns `None`.
     ///
     /// # Errors
     /// If it is installed and does not start.
     pub async fn start() -> Result<Option<Postgres>> {
         if !Path::new(PROGRAMS).join("initdb").exists() {
-            eprintln!("!! PostgreSQL 15 is not installed in {PROGRAMS}: what it does was NOT checked");
+            crate::skip(&format!("PostgreSQL 15 in {PROGRAMS}"));
             return Ok(None);
         }
         let directory = tempfile::tempdir()?;
@@ -38,16 +40,28 @@ impl Postgres {
         if let Some((user, group)) = account {
             std::os::unix::fs::chown(directory.path(), Some(user), Some(group))?;
         }
-        let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let reserved = Ports::reserve(1)?;
+        let port = reserved.first();
         let postgres = Postgres {
             data,
             account,
             port,
+            _reserved: reserved,
             _directory: directory,
         };
         postgres.run(
             "initdb",
-            &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "-D"],
+            &[
+                "-A",
+                "trust",
+                "-U",
+                "postgres",
+                "-E",
+                "UTF8",
+                "--locale=C",
+                "--no-sync",
+                "-D",
+            ],
         )?;
         let options = format!(
             "-c port={port} -c listen_addresses=127.0.0.1 -c unix_socket_directories='' -c fsync=off -c deadlock_timeout=100ms"

@@ -385,7 +385,7 @@ async fn c4_a_restarted_voter_refuses_votes_for_one_lease(network: Network) {
     let leader = cluster.leader_among(&[1, 2, 3]).await;
     let restarted = (1..=3).find(|id| *id != leader).unwrap();
     cluster.close(restarted).await;
-    let lease = Duration::from_secs(5);
+    let lease = Duration::from_secs(3);
     // It hears nothing, so that only its own promise can make it refuse.
     cluster.network.isolate(restarted);
     let slow = GroupsOptions {
@@ -410,14 +410,23 @@ async fn c4_a_restarted_voter_refuses_votes_for_one_lease(network: Network) {
             }
         }
     };
-    assert!(!ask(Request::PreVote).await);
-    assert!(!ask(Request::Vote).await);
-    assert!(
-        before.elapsed() < lease,
-        "the machine was too slow for this test to say anything"
-    );
-    tokio::time::sleep_until((before + lease + Duration::from_millis(200)).into()).await;
-    assert!(ask(Request::Vote).await, "afterwards it votes");
+    let until_it_votes = async {
+        loop {
+            let (would_vote, has_voted) = (ask(Request::PreVote).await, ask(Request::Vote).await);
+            let waited = before.elapsed();
+            assert!(
+                !(would_vote || has_voted) || waited >= lease,
+                "it agreed after {waited:?}"
+            );
+            if has_voted {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, until_it_votes)
+        .await
+        .expect("afterwards it votes");
 }
 
 /// Notes when votes are asked for.

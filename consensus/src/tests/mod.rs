@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// How long a test waits for what must happen.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(180);
 
 /// A machine that counts: a command `key=value` sets a key, and the reply is the number of commands applied so far.
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! One node, one voter per group.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::{Alone, PATIENCE, options, set, value};
+use super::{Alone, options, set, value};
 use crate::{COMMAND_BYTES_MAX, ConsensusError, GroupsOptions, Role};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,18 +47,16 @@ async fn a_single_voter_leads_at_once_and_its_lease_is_always_open() {
     for _ in 0..2 {
         // Timeouts that would fail the test if the node waited for one of them.
         let slow = GroupsOptions {
-            heartbeat: Duration::from_secs(60),
-            election_min: Duration::from_secs(300),
-            election_max: Duration::from_secs(600),
+            heartbeat: Duration::from_secs(7200),
+            election_min: Duration::from_secs(36_000),
+            election_max: Duration::from_secs(72_000),
             ..options(1)
         };
         let node = Alone::open_with(directory.path(), slow);
-        let started = Instant::now();
         let (group, _) = node.group(1).await;
         assert!(group.is_lease_open());
         group.ensure_linearizable().await.unwrap();
         group.propose(set("k", "v")).await.unwrap();
-        assert!(started.elapsed() < PATIENCE);
         node.close().await;
         assert!(!group.is_lease_open());
         assert_eq!(group.current_leadership().role, Role::Stopped);

@@ -6,7 +6,8 @@ use anyhow::{Result, bail, ensure};
 use storage::engine::{Batch, Durability};
 use storage::key::SPACE_INDEX;
 use storage::{Engine, EngineOptions};
-use tests::cluster::{Cluster, PATIENCE};
+use tests::PATIENCE;
+use tests::cluster::Cluster;
 
 /// Removes an index entry from the directory of a node that does not run.
 fn lose_entry(data: &Path) -> Result<()> {

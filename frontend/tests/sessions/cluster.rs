@@ -5,9 +5,6 @@ use std::time::{Duration, Instant};
 use crate::client::{Client, Message, extended, frame};
 use crate::nodes::Nodes;
 
-/// Longest time until another node's session stops: the promise is 100 ms of an idle machine, and tests run on busy ones.
-const STOP_MAX: Duration = Duration::from_secs(2);
-
 async fn ok(client: &mut Client, text: &str) -> Vec<String> {
     let answer = client.query(text).await;
     assert!(!answer.iter().any(|line| line.starts_with("E ")), "{text}: {answer:?}");
@@ -82,6 +79,22 @@ async fn definitions_of_one_node_are_those_of_all_when_their_commit_is_answered(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_of_all_nodes_are_seen_cancelled_and_ended_from_any() {
+    stop_sessions_of_other_nodes().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_cancellation_across_nodes() {
+    // The aim is 100 ms for an optimised build on an idle machine.
+    tests::within(
+        "cancel across nodes",
+        stop_sessions_of_other_nodes().await,
+        Duration::from_secs(2),
+    );
+}
+
+/// Cancels, times out and terminates sessions that wait on other nodes. Returns the longest time one took to stop.
+async fn stop_sessions_of_other_nodes() -> Duration {
     let nodes = Nodes::start().await;
     let [mut a, mut b, mut c] = nodes.connect_all().await;
     let pids: Vec<i32> = [&a, &b, &c].map(pid).into();
@@ -90,6 +103,7 @@ async fn sessions_of_all_nodes_are_seen_cancelled_and_ended_from_any() {
     ok(&mut a, "create table t (id int primary key, v int)").await;
     ok(&mut a, "insert into t select i, i from generate_series(1, 9) i").await;
     ok(&mut a, "begin; update t set v = 0").await;
+    let mut slowest = Duration::ZERO;
     for way in 0..4 {
         // Whatever shard the row is on, some of these wait on another node.
         let id = way + 1;
@@ -113,18 +127,19 @@ async fn sessions_of_all_nodes_are_seen_cancelled_and_ended_from_any() {
             }
         }
         assert_eq!(b.answer().await[0], "E 57014");
-        assert!(began.elapsed() < STOP_MAX, "{:?}", began.elapsed());
+        slowest = slowest.max(began.elapsed());
     }
     let began = Instant::now();
     ok(&mut b, "set statement_timeout = '100ms'").await;
     assert_eq!(error(&mut b, "update t set v = 1").await, "57014");
-    assert!(began.elapsed() < STOP_MAX, "{:?}", began.elapsed());
+    slowest = slowest.max(began.elapsed());
     assert_eq!(
         value(&mut a, &format!("select pg_terminate_backend({})", pids[2])).await,
         "t"
     );
     assert_eq!(c.read().await.map(|message| message.tag), Some('E'));
     assert_eq!(value(&mut a, "select pg_cancel_backend(2147483647)").await, "f");
+    slowest
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -218,9 +233,24 @@ async fn notifications_reach_the_sessions_of_all_nodes_in_one_order() {
     }
 }
 
-/// Each commit with a notification would take a second until that node is back.
 #[tokio::test(flavor = "multi_thread")]
-async fn notifications_wait_once_for_a_node_that_is_down() {
+async fn notifications_commit_while_a_node_is_down() {
+    notify_while_a_node_is_down().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_notifications_while_a_node_is_down() {
+    // Waiting for that node each time would take a second for each.
+    tests::within(
+        "five notifications, one node down",
+        notify_while_a_node_is_down().await,
+        Duration::from_secs(4),
+    );
+}
+
+/// Returns the duration of five notifications that follow the first one.
+async fn notify_while_a_node_is_down() -> Duration {
     let nodes = Nodes::start().await;
     let home = nodes.home().await;
     let mut client = nodes.connect(home).await;
@@ -230,7 +260,7 @@ async fn notifications_wait_once_for_a_node_that_is_down() {
     for _ in 0..5 {
         ok(&mut client, "notify news").await;
     }
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
+    began.elapsed()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -458,7 +488,7 @@ async fn a_session_that_is_content_with_old_rows_reads_on_when_its_node_is_cut_o
     )
     .await;
     assert_eq!(error(&mut c, "select sum(v) from t").await, "57014");
-    ok(&mut c, "set cambium.read_staleness = '1min'; set statement_timeout = 0").await;
+    ok(&mut c, "set statement_timeout = 0; set cambium.read_staleness = '1h'").await;
     assert_eq!(value(&mut c, "select sum(v) from t").await, "1326");
     nodes.network.heal();
     until(&mut c, "select sum(v) from t", "0").await;

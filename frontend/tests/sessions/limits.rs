@@ -5,9 +5,6 @@ use std::time::{Duration, Instant};
 use crate::client::{Client, Node, frame};
 use tokio::io::AsyncWriteExt;
 
-/// Longest time a cancelled statement may go on here: the promise is 100 ms of an idle machine, and tests run on busy ones.
-const STOP_MAX: Duration = Duration::from_secs(3);
-
 /// Sends a CancelRequest with a session's key, over a connection of its own.
 async fn cancel(node: &Node, key: &[u8]) {
     let mut other = Client::open(node.running.sql).await;
@@ -22,7 +19,9 @@ async fn until_busy(watcher: &mut Client, pid: i32) {
         "select count(*) from pg_stat_activity where pid = {pid} and state = 'active' \
          and clock_timestamp() - query_start > interval '150 milliseconds'"
     );
-    while watcher.query(&active).await[0] != "D 1" {}
+    while watcher.query(&active).await[0] != "D 1" {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
 
 fn pid(client: &Client) -> i32 {
@@ -30,7 +29,21 @@ fn pid(client: &Client) -> i32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_kind_of_work_is_cancelled_at_once() {
+async fn every_kind_of_work_is_cancelled() {
+    cancel_every_kind_of_work().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_cancellation_of_every_kind_of_work() {
+    for (statement, took) in cancel_every_kind_of_work().await {
+        // The aim is 100 ms for an optimised build on an idle machine.
+        tests::within(&format!("cancel: {statement}"), took, Duration::from_secs(3));
+    }
+}
+
+/// Cancels statements that wait or compute without end. Returns each with the time it took to stop.
+async fn cancel_every_kind_of_work() -> Vec<(&'static str, Duration)> {
     let node = Node::start().await;
     let mut watcher = node.connect().await;
     for statement in [
@@ -45,11 +58,12 @@ async fn every_kind_of_work_is_cancelled_at_once() {
     holder
         .query("begin; update held set v = 2; lock table big in share mode")
         .await;
+    let mut times = Vec::new();
     for statement in [
         "update held set v = 3",
         "alter table held add column w int",
         "delete from big",
-        "select pg_sleep(60)",
+        "select pg_sleep(3600)",
         "select count(*) from generate_series(1, 1000000000)",
         "select sum(a.i * b.i) from generate_series(1, 100000) a (i), generate_series(1, 100000) b (i)",
         "select * from generate_series(1, 100000000) i order by md5(i::text) limit 1",
@@ -69,7 +83,7 @@ async fn every_kind_of_work_is_cancelled_at_once() {
         cancel(&node, &client.key).await;
         let answer = client.answer().await;
         assert!(answer.contains(&"E 57014".to_owned()), "{statement}: {answer:?}");
-        assert!(asked.elapsed() < STOP_MAX, "{statement}: {:?}", asked.elapsed());
+        times.push((statement, asked.elapsed()));
         assert_eq!(
             client.query("select 1").await,
             ["D 1", "C SELECT 1", "Z I"],
@@ -82,6 +96,7 @@ async fn every_kind_of_work_is_cancelled_at_once() {
     client.until(b'G').await;
     cancel(&node, &client.key).await;
     assert!(client.answer().await.contains(&"E 57014".to_owned()));
+    times
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,15 +111,14 @@ async fn timeouts_end_statements_waits_and_sessions() {
     let mut client = node.connect().await;
     client.query("set statement_timeout = '50ms'").await;
     for statement in [
-        "select pg_sleep(60)",
+        "select pg_sleep(3600)",
         "select count(*) from generate_series(1, 1000000000)",
     ] {
         assert_eq!(client.query(statement).await, ["E 57014", "Z I"], "{statement}");
     }
     assert_eq!(client.query("update held set v = 3").await, ["E 57014", "Z I"]);
-    client
-        .query("set statement_timeout = 0; set lock_timeout = '50ms'")
-        .await;
+    let mut client = node.connect().await;
+    client.query("set lock_timeout = '50ms'").await;
     assert_eq!(client.query("update held set v = 3").await, ["E 55P03", "Z I"]);
     assert_eq!(client.query("lock table held").await[0], "E 25P01");
     assert_eq!(

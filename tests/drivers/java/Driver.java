@@ -336,11 +336,21 @@ public final class Driver {
         same(2L, copy.copyIn("COPY copied FROM STDIN (FORMAT binary)", new java.io.ByteArrayInputStream(out.toByteArray())));
     }
 
+    private static boolean isSleeping(Connection watcher) throws SQLException {
+        String sleepers = "SELECT FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'";
+        try (Statement statement = watcher.createStatement()) {
+            return statement.executeQuery(sleepers).next();
+        }
+    }
+
     private static void cancelled(Connection connection) throws Exception {
-        try (Statement statement = connection.createStatement()) {
+        try (Statement statement = connection.createStatement(); Connection watcher = DriverManager.getConnection(url(""))) {
             var thread = new Thread(() -> {
                 try {
-                    Thread.sleep(200);
+                    // The driver sends one request for each execution, so the statement has to be running by then.
+                    while (!isSleeping(watcher)) {
+                        Thread.sleep(20);
+                    }
                     statement.cancel();
                 } catch (Exception error) {
                     throw new IllegalStateException(error);
@@ -348,7 +358,7 @@ public final class Driver {
             });
             thread.start();
             try {
-                statement.execute("SELECT pg_sleep(60)");
+                statement.execute("SELECT pg_sleep(3600)");
                 throw new AssertionError("not cancelled");
             } catch (SQLException error) {
                 same("57014", error.getSQLState());
@@ -356,7 +366,7 @@ public final class Driver {
             thread.join();
             statement.setQueryTimeout(1);
             try {
-                statement.execute("SELECT pg_sleep(60)");
+                statement.execute("SELECT pg_sleep(3600)");
                 throw new AssertionError("not timed out");
             } catch (SQLException error) {
                 same("57014", error.getSQLState());

@@ -128,13 +128,14 @@ async function cursors (client) {
 async function timeouts (client) {
   const impatient = new Client({ statement_timeout: 50 })
   await impatient.connect()
-  await refused(impatient, 'SELECT pg_sleep(60)', [], { code: '57014' })
+  await refused(impatient, 'SELECT pg_sleep(3600)', [], { code: '57014' })
   await impatient.end()
   const { rows: [{ pid }] } = await client.query('SELECT pg_backend_pid() AS pid')
   const other = new Client()
   await other.connect()
-  const slept = refused(client, 'SELECT pg_sleep(60)', [], { code: '57014' })
-  await other.query('SELECT pg_sleep(0.1)')
+  const slept = refused(client, 'SELECT pg_sleep(3600)', [], { code: '57014' })
+  const running = "SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND state = 'active'"
+  while ((await other.query(running, [pid])).rowCount === 0) await other.query('SELECT pg_sleep(0.02)')
   await other.query('SELECT pg_cancel_backend($1)', [pid])
   await slept
   await other.end()

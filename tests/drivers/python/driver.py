@@ -4,7 +4,6 @@ import datetime
 import decimal
 import sys
 import threading
-import time
 import traceback
 import uuid
 
@@ -259,12 +258,22 @@ def pipelines(connection):
 
 
 def cancelled(connection):
-    timer = threading.Timer(0.2, connection.cancel)
-    timer.start()
-    started = time.monotonic()
-    rejects(connection, "57014", "SELECT pg_sleep(60)")
-    assert time.monotonic() - started < 10
-    timer.join()
+    answered = threading.Event()
+
+    def cancel():
+        # A request that arrives before the statement has no effect.
+        while not answered.wait(0.2):
+            connection.cancel()
+
+    canceller = threading.Thread(target=cancel, daemon=True)
+    canceller.start()
+    try:
+        connection.execute("SELECT pg_sleep(3600)")
+        raise AssertionError("not cancelled")
+    except errors.QueryCanceled:
+        answered.set()
+    canceller.join()
+    connection.rollback()
     connection.execute("SET LOCAL statement_timeout = '50ms'")
     rejects(connection, "57014", "SELECT count(*) FROM generate_series(1, 1000000000)")
     connection.rollback()
@@ -276,7 +285,7 @@ def notifications(connection, connect):
         other.execute("LISTEN news")
         connection.execute("SELECT pg_notify('news', 'hello')")
         connection.commit()
-        for notify in other.notifies(timeout=20, stop_after=1):
+        for notify in other.notifies(timeout=180, stop_after=1):
             assert (notify.channel, notify.payload) == ("news", "hello")
             return
     raise AssertionError("no notification")

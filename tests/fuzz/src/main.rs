@@ -1,5 +1,5 @@
 //! Everything that parses bytes from outside, against bytes that nobody meant: no panic, no stack overflow, no memory
-//! explosion. `CAMBIUM_FUZZ_SECONDS=600 cargo test --workspace --test fuzz` is the long run of each target.
+//! explosion.
 
 mod mutation;
 
@@ -16,7 +16,13 @@ use storage::version::{Version, decode_datum};
 use storage::{Datum, Jsonb};
 use txn::{Node, NodeConfig, TransactionOptions};
 
-use crate::mutation::{Verdict, run};
+use crate::mutation::{Campaign, Verdict, run};
+
+// Inputs of a short run: two or three seconds for each target.
+const WIRE_INPUTS: u64 = 100_000;
+const JSONB_INPUTS: u64 = 3_000;
+const KEY_INPUTS: u64 = 30_000;
+const SQL_INPUTS: u64 = 20_000;
 
 fn verdict(is_understood: bool) -> Verdict {
     if is_understood {
@@ -60,6 +66,16 @@ fn wire(input: &[u8]) -> Verdict {
 
 #[test]
 fn wire_decoder() {
+    fuzz_wire_decoder(Campaign::short(WIRE_INPUTS));
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_wire_decoder() {
+    fuzz_wire_decoder(Campaign::long(WIRE_INPUTS));
+}
+
+fn fuzz_wire_decoder(campaign: Campaign) {
     let mut startup = 40_u32.to_be_bytes().to_vec();
     startup.extend_from_slice(&196_608_u32.to_be_bytes());
     startup.extend_from_slice(b"user\0cambium\0database\0cambium\0\0\0");
@@ -85,6 +101,7 @@ fn wire_decoder() {
         message(b'p', b"SCRAM-SHA-256\0\x00\x00\x00\x05n,,n="),
     ];
     run(
+        campaign,
         "wire",
         seeds,
         &[
@@ -130,6 +147,16 @@ fn json(input: &[u8]) -> Verdict {
 
 #[test]
 fn jsonb_decoding() {
+    fuzz_jsonb_decoding(Campaign::short(JSONB_INPUTS));
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_jsonb_decoding() {
+    fuzz_jsonb_decoding(Campaign::long(JSONB_INPUTS));
+}
+
+fn fuzz_jsonb_decoding(campaign: Campaign) {
     let documents = [
         "null",
         "[]",
@@ -153,7 +180,7 @@ fn jsonb_decoding() {
     let dictionary: &[&[u8]] = &[
         b"{\"a\":", b"}", b"[", b"]", b"\\u0000", b"\\ud800", b"1e9", b"-0", b"true", b",",
     ];
-    run("jsonb", seeds, dictionary, json);
+    run(campaign, "jsonb", seeds, dictionary, json);
 }
 
 // ---- keys ----
@@ -178,6 +205,16 @@ fn key(input: &[u8]) -> Verdict {
 
 #[test]
 fn key_codec() {
+    fuzz_key_codec(Campaign::short(KEY_INPUTS));
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_key_codec() {
+    fuzz_key_codec(Campaign::long(KEY_INPUTS));
+}
+
+fn fuzz_key_codec(campaign: Campaign) {
     let json = Jsonb::parse(r#"{"a": [1, "x", null, {"b": 2.5}]}"#).expect("a seed is JSON");
     let values = [
         vec![Datum::Int4(7), Datum::Text("abc".into()), Datum::Null],
@@ -195,6 +232,7 @@ fn key_codec() {
     };
     let seeds = values.iter().map(encode).collect();
     run(
+        campaign,
         "key",
         seeds,
         &[
@@ -385,8 +423,18 @@ impl Sql {
 
 #[test]
 fn sql_to_plan() {
+    fuzz_sql_to_plan(Campaign::short(SQL_INPUTS));
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_sql_to_plan() {
+    fuzz_sql_to_plan(Campaign::long(SQL_INPUTS));
+}
+
+fn fuzz_sql_to_plan(campaign: Campaign) {
     let sql = Sql::new().expect("a node can be opened");
-    run("sql", texts(&STATEMENTS), WORDS, move |input| {
+    run(campaign, "sql", texts(&STATEMENTS), WORDS, move |input| {
         let text = String::from_utf8_lossy(input);
         verdict(sql.plan(&text, false).is_ok_and(|count| count > 0))
     });

@@ -6,8 +6,8 @@
 //!     └──────────────────────────────────────────────┘
 //! ```
 //!
-//! `CAMBIUM_FUZZ_SECONDS` is the time of each target: a few seconds by default, ten minutes in soak runs. `CAMBIUM_FUZZ_SEED`
-//! repeats a run. The input being tried is in a file all the time, because a stack overflow leaves nobody to print it.
+//! A run tries a fixed number of inputs, which follow from its seed.
+//! The input being tried is in a file all the time, because a stack overflow leaves nobody to print it.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -24,8 +24,6 @@ const INPUT_BYTES_MAX: usize = 64 << 10;
 const SEEDS_MAX: usize = 4000;
 /// Stack of the thread that runs the target: that of the server's own threads.
 const STACK_BYTES: usize = 2 << 20;
-/// An input may take this long, in a debug build on a busy machine.
-const INPUT_TIME_MAX: Duration = Duration::from_secs(60);
 /// Memory the whole process may grow by.
 const MEMORY_MAX: u64 = 4 << 30;
 
@@ -38,24 +36,44 @@ pub enum Verdict {
     Understood,
 }
 
-/// Time for each target.
-pub fn budget() -> Duration {
-    let seconds = std::env::var("CAMBIUM_FUZZ_SECONDS").ok();
-    Duration::from_secs(seconds.and_then(|text| text.parse().ok()).unwrap_or(5))
+/// Length and seed of a run.
+#[derive(Clone, Copy)]
+pub struct Campaign {
+    inputs: u64,
+    seed: u64,
 }
 
-/// Runs a target until the time is over.
+impl Campaign {
+    /// So many mutated inputs, from a fixed seed.
+    pub fn short(inputs: u64) -> Campaign {
+        Campaign {
+            inputs,
+            seed: tests::SEED,
+        }
+    }
+
+    /// `CAMBIUM_FUZZ_FACTOR` times as many, from a fresh seed.
+    pub fn long(inputs: u64) -> Campaign {
+        Campaign {
+            inputs: inputs * tests::amount("CAMBIUM_FUZZ_FACTOR", 200),
+            seed: tests::fresh_seed(),
+        }
+    }
+}
+
+/// Runs a target on its seeds, and then on mutations.
 ///
 /// # Panics
 /// If the target panics, or takes too long or too much memory: the message names the file with the input.
 pub fn run(
+    campaign: Campaign,
     name: &'static str,
     seeds: Vec<Vec<u8>>,
     dictionary: &'static [&'static [u8]],
     target: impl FnMut(&[u8]) -> Verdict + Send + 'static,
 ) {
     bound_memory();
-    let work = move || Fuzzer::new(name, seeds, dictionary).run(target);
+    let work = move || Fuzzer::new(name, campaign.seed, seeds, dictionary).run(campaign.inputs, target);
     let thread = std::thread::Builder::new()
         .name(name.to_owned())
         .stack_size(STACK_BYTES)
@@ -91,12 +109,7 @@ struct Fuzzer {
 }
 
 impl Fuzzer {
-    fn new(name: &'static str, seeds: Vec<Vec<u8>>, dictionary: &'static [&'static [u8]]) -> Fuzzer {
-        let given = std::env::var("CAMBIUM_FUZZ_SEED")
-            .ok()
-            .and_then(|text| text.parse().ok());
-        let seed: u64 = given.unwrap_or_else(|| rand::rng().random());
-        println!("{name}: CAMBIUM_FUZZ_SEED={seed}");
+    fn new(name: &'static str, seed: u64, seeds: Vec<Vec<u8>>, dictionary: &'static [&'static [u8]]) -> Fuzzer {
         let file = File::create(input_path(name)).expect("the input can be written to a temporary file");
         Fuzzer {
             name,
@@ -107,20 +120,19 @@ impl Fuzzer {
         }
     }
 
-    fn run(mut self, mut target: impl FnMut(&[u8]) -> Verdict) {
-        let (started, mut tried, mut understood) = (Instant::now(), 0_u64, 0_u64);
+    fn run(mut self, inputs: u64, mut target: impl FnMut(&[u8]) -> Verdict) {
+        let (tried, mut understood) = (self.seeds.len() as u64 + inputs, 0_u64);
         let mut slowest = Duration::ZERO;
         // Seeds themselves come first: they show that the target works at all.
         let first = self.seeds.clone();
         let mut first = first.into_iter();
-        while started.elapsed() < budget() {
+        for _ in 0..tried {
             let input = first.next().unwrap_or_else(|| self.input());
             self.remember(&input);
             let begun = Instant::now();
             let verdict = target(&input);
             slowest = slowest.max(begun.elapsed());
-            assert!(slowest < INPUT_TIME_MAX, "an input takes {slowest:?}");
-            tried += 1;
+            assert!(slowest < tests::PATIENCE, "an input takes {slowest:?}");
             if verdict == Verdict::Understood {
                 understood += 1;
                 self.keep(input);

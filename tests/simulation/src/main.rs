@@ -13,8 +13,8 @@
 //! draws follows from the seed ([`chance`]). Each seed has a process of its own, in which everything that is counted begins anew.
 //! `CAMBIUM_SEED=7` runs one; logs of two runs can be compared line by line.
 //!
-//! `cargo test --workspace --test simulation` runs it, with a seed on each core. `CAMBIUM_SEED_COUNT` is how many are tried,
-//! `CAMBIUM_SIMULATION_SECONDS` for how long, `CAMBIUM_SEED_FROM` (1) the first; without one of the first two nothing is run.
+//! `cargo test --workspace --test simulation` runs the first few seeds, one on each core. The long form runs `CAMBIUM_SEED_COUNT`
+//! seeds from `CAMBIUM_SEED_FROM` on, or from a random one.
 //! For many seeds, `CARGO_PROFILE_DEV_OPT_LEVEL=1` optimises the nodes' code too; its assertions stay.
 
 mod chance;
@@ -49,9 +49,11 @@ const TEST: &str = "a_cluster_keeps_its_promises_whatever_the_seed";
 const TALLY: &str = "tally ";
 /// A seed of three nodes, one of which is killed.
 const SHORT: u64 = 111;
-/// Time in which every client must succeed once all is well.
+/// Seeds of the short form.
+const FIRST_SEEDS: Range<u64> = 1..7;
+/// Simulated time in which every client must succeed once all is well.
 const RECOVERY: Duration = Duration::from_secs(40);
-/// Time in which all is over, whatever the seed.
+/// Simulated time in which all is over, whatever the seed.
 const WHOLE: Duration = Duration::from_secs(1200);
 
 thread_local! {
@@ -141,14 +143,12 @@ fn start(seed: u64) -> Tally {
     serde_json::from_str(tally).expect("it was written by this program")
 }
 
-/// Runs one seed after the other on each core, until none is left or it has taken so many seconds.
-fn simulate_all(seeds: Range<u64>, seconds: Option<u64>) -> Tally {
-    let began = std::time::Instant::now();
+/// Runs one seed after the other on each core, and prints what they did.
+fn simulate_all(seeds: Range<u64>) {
+    end_with_panics();
+    println!("seeds {seeds:?}");
     let seeds = Mutex::new(seeds);
-    let next = || match seconds {
-        Some(seconds) if began.elapsed() >= Duration::from_secs(seconds) => None,
-        Some(_) | None => seeds.lock().next(),
-    };
+    let next = || seeds.lock().next();
     let work = || {
         let mut tally = Tally::default();
         while let Some(seed) = next() {
@@ -167,7 +167,8 @@ fn simulate_all(seeds: Range<u64>, seconds: Option<u64>) -> Tally {
             }
         }
     });
-    tally
+    println!("{tally}");
+    assert!(tally.seeds > 0 && tally.acknowledged > 0, "nothing was tested");
 }
 
 /// Runs a seed in this process, and says what it has done.
@@ -201,20 +202,15 @@ fn a_seed_does_the_same_again() {
 
 #[test]
 fn a_cluster_keeps_its_promises_whatever_the_seed() {
-    if let Some(seed) = number("CAMBIUM_SEED") {
-        return simulate_one(seed);
+    match number("CAMBIUM_SEED") {
+        Some(seed) => simulate_one(seed),
+        None => simulate_all(FIRST_SEEDS),
     }
-    let (count, seconds) = (number("CAMBIUM_SEED_COUNT"), number("CAMBIUM_SIMULATION_SECONDS"));
-    if count.is_none() && seconds.is_none() {
-        println!(
-            "!! NOT TESTED: clusters in one process run where CAMBIUM_SEED_COUNT or CAMBIUM_SIMULATION_SECONDS is set"
-        );
-        return;
-    }
-    end_with_panics();
-    let from = number("CAMBIUM_SEED_FROM").unwrap_or(1);
-    let end = count.map_or(u64::MAX, |count| from.saturating_add(count));
-    let tally = simulate_all(from..end, seconds);
-    println!("{tally}");
-    assert!(tally.seeds > 0 && tally.acknowledged > 0, "nothing was tested");
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_series_of_seeds() {
+    let from = number("CAMBIUM_SEED_FROM").unwrap_or_else(|| rand::random::<u32>().into());
+    simulate_all(from..from + number("CAMBIUM_SEED_COUNT").unwrap_or(300));
 }

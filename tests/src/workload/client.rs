@@ -5,11 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use checkers::lists::Outcome;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, NoTls};
 
 use super::works::{self, Attempt};
-use super::{Endpoints, History};
+use super::{Clients, Endpoints, History};
 
 /// How long a client waits for an answer before it goes to another node.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -63,7 +65,14 @@ fn outcome_of_code(code: Option<&str>, is_committing: bool) -> Outcome {
 }
 
 /// Works until it is told to stop.
-pub(super) async fn work(number: usize, endpoints: Arc<Endpoints>, history: Arc<History>, stop: Arc<AtomicBool>) {
+pub(super) async fn work(
+    number: usize,
+    clients: Clients,
+    endpoints: Arc<Endpoints>,
+    history: Arc<History>,
+    stop: Arc<AtomicBool>,
+) {
+    let mut dice = StdRng::seed_from_u64(clients.seed.wrapping_add(number as u64));
     let mut connected: Option<Client> = None;
     while !stop.load(Ordering::Relaxed) {
         let Some(client) = connected.take().filter(|client| !client.is_closed()) else {
@@ -73,7 +82,7 @@ pub(super) async fn work(number: usize, endpoints: Arc<Endpoints>, history: Arc<
             }
             continue;
         };
-        let attempt = Attempt::choose(&history);
+        let attempt = Attempt::choose(&history, &mut dice);
         let began = history.now();
         let answer = tokio::time::timeout(PATIENCE, works::run(&attempt, &client)).await;
         let outcome = match &answer {
@@ -96,6 +105,9 @@ pub(super) async fn work(number: usize, endpoints: Arc<Endpoints>, history: Arc<
             connected = Some(client).filter(|_| is_clean);
         }
         history.note(number, began, outcome, attempt.done());
+        if !clients.pause_max.is_zero() {
+            tokio::time::sleep(clients.pause_max.mul_f64(dice.random())).await;
+        }
     }
 }
 

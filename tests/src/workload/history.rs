@@ -5,8 +5,11 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use anyhow::{Context, Result};
 use checkers::lists::{Outcome, Step};
 use parking_lot::Mutex;
+
+use crate::PATIENCE;
 
 /// What a client did.
 #[derive(Clone, Debug)]
@@ -152,8 +155,61 @@ impl History {
         Duration::from_nanos(pauses.max().unwrap_or_default())
     }
 
+    /// Waits until so many more transactions have committed.
+    ///
+    /// # Errors
+    /// If commits stop.
+    pub async fn await_commits(&self, count: usize) -> Result<()> {
+        let mut next = self.events.lock().len();
+        for _ in 0..count {
+            let is_committed = |event: &Event| event.outcome == Outcome::Committed;
+            let found = poll(|| self.events.lock()[next..].iter().position(is_committed)).await;
+            next += 1 + found.with_context(|| format!("nothing commits: {:?}", self.errors()))?;
+        }
+        Ok(())
+    }
+
+    /// Waits until a transaction of each kind that writes has committed, so that every checker has something to check.
+    ///
+    /// # Errors
+    /// If one kind never commits.
+    pub async fn await_each_kind(&self) -> Result<()> {
+        for kind in ["transfer", "append", "count", "withdraw", "define"] {
+            let is_wanted = |event: &Event| event.outcome == Outcome::Committed && event.done.kind() == kind;
+            let found = poll(|| self.events.lock().iter().position(is_wanted)).await;
+            found.with_context(|| format!("no {kind} commits: {:?}", self.errors()))?;
+        }
+        Ok(())
+    }
+
+    /// Waits until each of the first so many clients has committed a transaction begun after a moment. Returns how long
+    /// after the moment that was, for each.
+    ///
+    /// # Errors
+    /// If one never does.
+    pub async fn await_recovery(&self, moment: u64, clients: usize) -> Result<Vec<Duration>> {
+        let of_all = || {
+            let gaps = self.gaps_after(moment);
+            (0..clients).map(|client| *gaps.get(&client)?).collect()
+        };
+        let gaps = poll(of_all).await;
+        gaps.with_context(|| format!("clients do not succeed any more: {:?}", self.gaps_after(moment)))
+    }
+
+    /// As [`await_recovery`](Self::await_recovery), from now on and for all that have ever worked, the DDL client among
+    /// them. Returns the longest wait.
+    ///
+    /// # Errors
+    /// If one never succeeds.
+    pub async fn await_everybody(&self) -> Result<Duration> {
+        let moment = self.now();
+        let gaps = poll(|| self.gaps_after(moment).into_values().collect::<Option<Vec<_>>>()).await;
+        let gaps = gaps.with_context(|| format!("clients do not succeed any more: {:?}", self.gaps_after(moment)))?;
+        Ok(gaps.into_iter().max().unwrap_or_default())
+    }
+
     /// How long after a moment each client succeeded again with something it began after it; `None` if it has not.
-    pub fn gaps_after(&self, moment: u64) -> BTreeMap<usize, Option<Duration>> {
+    fn gaps_after(&self, moment: u64) -> BTreeMap<usize, Option<Duration>> {
         let mut gaps: BTreeMap<usize, Option<Duration>> =
             self.clients.lock().iter().map(|client| (*client, None)).collect();
         for event in self
@@ -169,6 +225,18 @@ impl History {
             }
         }
         gaps
+    }
+}
+
+/// Calls a function until it returns something. `None` once the hang guard has run out.
+async fn poll<T>(mut look: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let found = look();
+        if found.is_some() || Instant::now() > deadline {
+            return found;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 

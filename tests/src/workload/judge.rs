@@ -29,13 +29,6 @@ impl Tally {
             errors: history.errors(),
         }
     }
-
-    /// How many transactions of a kind were acknowledged.
-    pub fn committed(&self, kind: &str) -> u64 {
-        self.counts
-            .get(kind)
-            .map_or(0, |counts| counts[Outcome::Committed as usize])
-    }
 }
 
 impl std::fmt::Display for Tally {

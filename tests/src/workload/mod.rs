@@ -19,6 +19,7 @@ mod works;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use parking_lot::RwLock;
@@ -107,6 +108,37 @@ pub async fn prepare(client: &Client) -> Result<()> {
     Ok(client.batch_execute(&statements).await?)
 }
 
+/// How many clients there are, and how they work.
+#[derive(Clone, Copy, Debug)]
+pub struct Clients {
+    /// Number of connections.
+    pub count: usize,
+    /// Longest pause of a client between two transactions.
+    pub pause_max: Duration,
+    /// Decides which transactions each client runs.
+    pub seed: u64,
+}
+
+impl Clients {
+    /// For short forms: a fixed seed, and pauses that leave the processors to other tests.
+    pub fn paced() -> Clients {
+        Clients {
+            count: 8,
+            pause_max: Duration::from_millis(600),
+            seed: crate::SEED,
+        }
+    }
+
+    /// For long forms and measurements: a fresh seed, and no pauses.
+    pub fn busy() -> Clients {
+        Clients {
+            count: 12,
+            pause_max: Duration::ZERO,
+            seed: crate::fresh_seed(),
+        }
+    }
+}
+
 /// Clients at work.
 pub struct Load {
     /// What they were told.
@@ -122,7 +154,7 @@ impl Load {
     ///
     /// # Errors
     /// What the server reports.
-    pub async fn on(cluster: &Cluster, clients: usize) -> Result<Load> {
+    pub async fn on(cluster: &Cluster, clients: Clients) -> Result<Load> {
         Load::within(cluster, DATABASE, clients).await
     }
 
@@ -130,7 +162,7 @@ impl Load {
     ///
     /// # Errors
     /// What the server reports.
-    pub async fn within(cluster: &Cluster, database: &'static str, clients: usize) -> Result<Load> {
+    pub async fn within(cluster: &Cluster, database: &'static str, clients: Clients) -> Result<Load> {
         let first = cluster.running().first().copied().context("no node runs")?;
         prepare(&cluster.connect_to(first, database).await?).await?;
         let endpoints = Endpoints {
@@ -142,10 +174,18 @@ impl Load {
     }
 
     /// Lets so many clients begin, and one more that changes definitions.
-    pub fn start(endpoints: &Arc<Endpoints>, history: &Arc<History>, clients: usize) -> Load {
+    pub fn start(endpoints: &Arc<Endpoints>, history: &Arc<History>, clients: Clients) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
-        let mut workers: Vec<JoinHandle<()>> = (0..clients)
-            .map(|number| tokio::spawn(client::work(number, endpoints.clone(), history.clone(), stop.clone())))
+        let mut workers: Vec<JoinHandle<()>> = (0..clients.count)
+            .map(|number| {
+                tokio::spawn(client::work(
+                    number,
+                    clients,
+                    endpoints.clone(),
+                    history.clone(),
+                    stop.clone(),
+                ))
+            })
             .collect();
         workers.push(tokio::spawn(definitions::work(
             endpoints.clone(),

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use checkers::lists::Step;
 use parking_lot::Mutex;
 use rand::Rng;
+use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error};
 
 use super::{ACCOUNTS, DOCUMENTS, Done, History, PAIRS, PATHS};
@@ -42,9 +43,8 @@ impl ListStep {
 
 impl Attempt {
     /// Something to do.
-    pub(super) fn choose(history: &History) -> Attempt {
-        let mut dice = rand::rng();
-        let path = |dice: &mut rand::rngs::ThreadRng| PATHS[dice.random_range(0..PATHS.len())];
+    pub(super) fn choose(history: &History, dice: &mut StdRng) -> Attempt {
+        let path = |dice: &mut StdRng| PATHS[dice.random_range(0..PATHS.len())];
         let work = match dice.random_range(0..20) {
             0..7 => {
                 let from = dice.random_range(1..=ACCOUNTS);
@@ -56,16 +56,17 @@ impl Attempt {
                 }
             }
             7..12 => {
+                let step_count = dice.random_range(1..5);
                 let mut step = || ListStep {
                     id: dice.random_range(1..=DOCUMENTS),
-                    path: path(&mut dice),
+                    path: path(dice),
                     value: dice.random_bool(0.5).then(|| history.number()),
                 };
-                Work::Lists((0..rand::random_range(1..5)).map(|_| step()).collect())
+                Work::Lists((0..step_count).map(|_| step()).collect())
             }
             12..16 => Work::Count {
                 id: dice.random_range(1..=DOCUMENTS),
-                path: path(&mut dice),
+                path: path(dice),
             },
             16..18 => Work::Withdraw {
                 id: dice.random_range(1..=PAIRS),

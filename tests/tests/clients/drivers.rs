@@ -1,13 +1,12 @@
 //! Drivers and tools of other languages: programs in `tests/drivers` against a server of their own.
 //!
-//! `scripts/install tests` installs what they need. Where a registry could not be reached a program cannot run: the test
-//! says so on standard error, in capitals, and passes.
+//! `scripts/install tests` installs what they need.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Result, ensure};
-use tests::Server;
+use tests::{Server, is_missing};
 
 fn sources(language: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("drivers").join(language)
@@ -23,16 +22,6 @@ fn installed(variable: &str, name: &str) -> PathBuf {
         },
         PathBuf::from,
     )
-}
-
-/// Whether a command runs at all; if not, says that the test does not.
-fn is_there(what: &str, command: &mut Command) -> bool {
-    let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status();
-    let is_there = status.is_ok_and(|status| status.success());
-    if !is_there {
-        eprintln!("!! {what} IS NOT INSTALLED: ITS TEST IS NOT RUN (scripts/install tests)");
-    }
-    is_there
 }
 
 /// Runs a driver's program and shows what it said if it fails.
@@ -51,7 +40,7 @@ fn run(command: &mut Command) -> Result<()> {
 
 fn python_program(module: &str, program: &str) -> Result<()> {
     let python = installed("CAMBIUM_PYTHON", "python").join("bin/python");
-    if !is_there(module, Command::new(&python).args(["-c", &format!("import {module}")])) {
+    if is_missing(module, Command::new(&python).args(["-c", &format!("import {module}")])) {
         return Ok(());
     }
     let directory = tempfile::tempdir()?;
@@ -74,7 +63,7 @@ fn sqlalchemy_and_django() -> Result<()> {
 fn node_postgres() -> Result<()> {
     let modules = installed("CAMBIUM_NODE", "node").join("node_modules");
     let look = "require('pg'); require('pg-cursor'); require('pg-copy-streams')";
-    if !is_there(
+    if is_missing(
         "node-postgres",
         Command::new("node").env("NODE_PATH", &modules).args(["-e", look]),
     ) {
@@ -99,8 +88,9 @@ fn jdbc() -> Result<()> {
         .arg(classes.path())
         .args(["-encoding", "UTF-8"])
         .arg(sources("java").join("Driver.java"));
-    if !is_there("a Java compiler", Command::new("javac").arg("-version")) || !Path::new(&jar).exists() {
-        eprintln!("!! JDBC: {jar} OR A JAVA COMPILER IS MISSING: ITS TEST IS NOT RUN (scripts/install tests)");
+    if is_missing("javac", Command::new("javac").arg("-version"))
+        || is_missing(&jar, Command::new("test").args(["-f", &jar]))
+    {
         return Ok(());
     }
     run(&mut compile)?;

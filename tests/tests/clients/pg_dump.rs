@@ -65,10 +65,7 @@ fn psql(server: &Server, database: &str, text: &str) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dump_restores_into_cambium_and_postgresql() -> Result<()> {
-    let version = Command::new("pg_dump").arg("--version").output();
-    let version = version.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    if !version.as_ref().is_ok_and(|version| version.contains(" 15.")) {
-        eprintln!("!! PG_DUMP 15 IS NOT INSTALLED ({version:?}): ITS TEST IS NOT RUN (scripts/install tests)");
+    if tests::is_client_missing("pg_dump") {
         return Ok(());
     }
     let directory = tempfile::tempdir()?;

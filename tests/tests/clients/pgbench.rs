@@ -14,8 +14,7 @@ fn run(command: &mut Command) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pgbench_initialises_and_runs_its_scripts() -> Result<()> {
-    if Command::new("pgbench").arg("--version").output().is_err() {
-        eprintln!("!! PGBENCH IS NOT INSTALLED: ITS TEST IS NOT RUN (scripts/install tests)");
+    if tests::is_missing("pgbench", Command::new("pgbench").arg("--version")) {
         return Ok(());
     }
     let directory = tempfile::tempdir()?;

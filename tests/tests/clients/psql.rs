@@ -6,7 +6,6 @@
 //! `psql -X -q -f schema.sql && psql -X -f describe.sql > describe.out 2>&1`, and the others without the schema.
 
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use tests::Server;
@@ -53,10 +52,7 @@ fn settings_of_roles_and_databases_are_those_of_postgresql() -> Result<()> {
 
 /// What psql prints of a script, against what it printed when PostgreSQL answered.
 fn compare(first: Option<&str>, script: &str) -> Result<()> {
-    let version = Command::new("psql").arg("--version").output();
-    let version = version.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    if !version.as_ref().is_ok_and(|version| version.contains(" 15.")) {
-        eprintln!("!! PSQL 15 IS NOT INSTALLED ({version:?}): ITS TEST IS NOT RUN (scripts/install tests)");
+    if tests::is_client_missing("psql") {
         return Ok(());
     }
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("psql");
@@ -90,8 +86,7 @@ fn compare(first: Option<&str>, script: &str) -> Result<()> {
 
 #[test]
 fn tools_that_connect_to_the_database_postgres_find_it() -> Result<()> {
-    if Command::new("createdb").arg("--version").output().is_err() {
-        eprintln!("!! CREATEDB IS NOT INSTALLED: ITS TEST IS NOT RUN (scripts/install tests)");
+    if tests::is_client_missing("createdb") {
         return Ok(());
     }
     let directory = tempfile::tempdir()?;

@@ -6,5 +6,6 @@ mod minority;
 mod refusals;
 mod replicas;
 mod script;
+mod shutdown;
 mod stages;
 mod three_nodes;

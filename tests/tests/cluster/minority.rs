@@ -1,17 +1,15 @@
 //! Minority: what clients hear of a leader that cannot reach the others any more.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, PATIENCE};
 use tokio::time::timeout;
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-/// Longest time until a client without a timeout hears that nobody knows what became of its commit.
-const GIVEN_UP: Duration = Duration::from_secs(30);
-/// What may be added to a statement's timeout.
-const SLACK: Duration = Duration::from_secs(1);
+/// The statement timeout of a client that has one.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The node that leads the only shard of user tables.
 async fn leader(cluster: &Cluster) -> Result<usize> {
@@ -28,34 +26,50 @@ async fn open(cluster: &Cluster, node: usize, setup: &str) -> Result<Client> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commits_of_a_leader_that_was_cut_off_are_answered() -> Result<()> {
+    commit_without_a_quorum().await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_commits_without_a_quorum() -> Result<()> {
+    let [hasty, patient] = commit_without_a_quorum().await?;
+    tests::within(
+        "COMMIT without a quorum, timeout of 2 s",
+        hasty,
+        TIMEOUT + Duration::from_secs(1),
+    );
+    tests::within("COMMIT without a quorum, no timeout", patient, Duration::from_secs(30));
+    Ok(())
+}
+
+/// Returns how long COMMIT took to fail, with a statement timeout and without one.
+async fn commit_without_a_quorum() -> Result<[Duration; 2]> {
     let mut cluster = Cluster::alone(&["--shards", "1"]).await?;
     cluster.join(1).await?;
     cluster.join(1).await?;
     cluster.settle().await?;
     let node = leader(&cluster).await?;
     let setup = open(&cluster, node, "CREATE TABLE t (id int PRIMARY KEY)").await?;
-    let hasty = open(
-        &cluster,
-        node,
-        "SET statement_timeout = '2s'; BEGIN; INSERT INTO t VALUES (1)",
-    )
-    .await?;
+    let hasty = format!(
+        "BEGIN; INSERT INTO t VALUES (1); SET statement_timeout = {}",
+        TIMEOUT.as_millis()
+    );
+    let hasty = open(&cluster, node, &hasty).await?;
     let patient = open(&cluster, node, "BEGIN; INSERT INTO t VALUES (2)").await?;
 
     let others: Vec<usize> = cluster.running().into_iter().filter(|other| *other != node).collect();
     for other in &others {
         cluster.pause(*other)?;
     }
-    let (hasty_told, patient_told) = tokio::join!(
-        timeout(Duration::from_secs(2) + SLACK, hasty.batch_execute("COMMIT")),
-        timeout(GIVEN_UP, patient.batch_execute("COMMIT")),
-    );
+    let began = Instant::now();
+    let commit = async |client: &Client| (timeout(PATIENCE, client.batch_execute("COMMIT")).await, began.elapsed());
+    let ((hasty_told, hasty_took), (patient_told, patient_took)) = tokio::join!(commit(&hasty), commit(&patient));
     for other in &others {
         cluster.resume(*other)?;
     }
     for (client, told, id) in [(&hasty, hasty_told, 1), (&patient, patient_told, 2)] {
         let error = told
-            .with_context(|| format!("client {id} was not answered in time"))?
+            .with_context(|| format!("client {id} was not answered"))?
             .err()
             .context("a commit succeeded without a quorum")?;
         assert_eq!(
@@ -78,7 +92,8 @@ async fn commits_of_a_leader_that_was_cut_off_are_answered() -> Result<()> {
         );
     }
     setup.batch_execute("INSERT INTO t VALUES (3)").await?;
-    cluster.finish().await
+    cluster.finish().await?;
+    Ok([hasty_took, patient_took])
 }
 
 /// A client that knows several nodes goes on to the next one; it would wait for ever for a connection that nobody answers.
@@ -97,7 +112,7 @@ async fn a_node_that_waits_for_the_others_says_so() -> Result<()> {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    let told = timeout(GIVEN_UP, told).await??;
+    let told = timeout(PATIENCE, told).await??;
     ensure!(told == SqlState::CANNOT_CONNECT_NOW, "{told:?}");
     for node in [1, 3] {
         cluster.spawn(node)?;

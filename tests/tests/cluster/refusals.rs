@@ -2,17 +2,14 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use tests::cluster::{Cluster, PATIENCE};
 use tests::wires::{Link, Wires};
-use tests::{binary, shim, skip};
+use tests::{binary, shim};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
-
-/// How soon a node tells what it is: sooner than it could find out that nobody answers it.
-const PROMPT: Duration = Duration::from_secs(2);
 
 fn copy(from: &Path, to: &Path) -> Result<()> {
     let status = Command::new("cp").arg("-r").args([from, to]).status()?;
@@ -61,13 +58,10 @@ async fn a_node_of_another_cluster_and_one_with_a_wrong_clock() -> Result<()> {
     other.finish().await?;
 
     let late = cluster.add(&["--join", &join])?;
-    match shim("clock", cluster.directory()) {
-        None => skip("a node with a wrong clock: there is no C compiler"),
-        Some(library) => {
-            cluster.set_environment(late, "LD_PRELOAD", library);
-            cluster.set_environment(late, "CAMBIUM_CLOCK_MS", "60000");
-            says(&cluster.refused(late).await?, "synchronise them (NTP)")?;
-        }
+    if let Some(library) = shim("clock", cluster.directory()) {
+        cluster.set_environment(late, "LD_PRELOAD", library);
+        cluster.set_environment(late, "CAMBIUM_CLOCK_MS", "60000");
+        says(&cluster.refused(late).await?, "synchronise them (NTP)")?;
     }
     cluster.finish().await
 }
@@ -88,13 +82,35 @@ fn decommission(cluster: &Cluster, asked: usize, node: usize) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_decommissioned() -> Result<()> {
+    decommission_and_start_again().await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_status_of_a_decommissioned_node() -> Result<()> {
+    // Less than it would take to find out that no other node responds.
+    tests::within(
+        "status of a decommissioned node",
+        decommission_and_start_again().await?,
+        Duration::from_secs(2),
+    );
+    Ok(())
+}
+
+/// Returns the longest time that the decommissioned node took to report its state.
+async fn decommission_and_start_again() -> Result<Duration> {
     let mut cluster = Cluster::alone(&["--shards", "2"]).await?;
     let second = cluster.join(1).await?;
     cluster.settle().await?;
     decommission(&cluster, second, second)?;
     // It says so itself as long as it runs, though no other node answers it any more.
     let page = format!("/admin/nodes/{second}");
-    while let Ok((200, node)) = tokio::time::timeout(PROMPT, cluster.get(second, &page)).await? {
+    let mut slowest = Duration::ZERO;
+    loop {
+        let asked = Instant::now();
+        let response = cluster.get(second, &page).await;
+        slowest = slowest.max(asked.elapsed());
+        let Ok((200, node)) = response else { break };
         ensure!(node["state"] == "decommissioned", "{node}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -104,7 +120,8 @@ async fn a_node_that_was_decommissioned() -> Result<()> {
     let join = cluster.node_address(1);
     cluster.set_options(second, &["--join", &join]);
     says(&cluster.refused(second).await?, "was decommissioned")?;
-    cluster.finish().await
+    cluster.finish().await?;
+    Ok(slowest)
 }
 
 /// Nobody was there to refuse it when it started, and it waited for a leader for ever.

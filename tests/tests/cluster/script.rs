@@ -8,7 +8,8 @@ use std::sync::mpsc;
 
 use anyhow::{Context, Result, ensure};
 use tests::binary;
-use tests::cluster::{PATIENCE, free_ports};
+use tests::cluster::PATIENCE;
+use tests::ports::Ports;
 use tokio_postgres::NoTls;
 
 /// The script and its nodes, a process group of their own.
@@ -27,8 +28,8 @@ impl Drop for Script {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_starts_three_nodes_and_stops_them() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let first = free_ports(9)?;
-    let port = |place: u16| (first + place).to_string();
+    let ports = Ports::reserve(9)?;
+    let port = |place: u16| (ports.first() + place).to_string();
     let data = directory.path().join("data");
     std::fs::create_dir(&data)?;
     std::fs::write(data.join("1.log"), "it is ready on another port, and ended")?;

@@ -2,7 +2,7 @@
 //! different shards and append to paths of shared documents. Every acknowledged change is there once, no transaction is half
 //! there, the sum is constant, and `cambium check` finds rows, index entries and records in order after every kill.
 //!
-//! `CAMBIUM_CRASH_CYCLES` is the number of kills, 25 by default.
+//! `CAMBIUM_CRASH_CYCLES` is the number of kills in the long form.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -11,18 +11,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rand::Rng;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use tests::Server;
 use tokio_postgres::Client;
 
 const ACCOUNTS: i32 = 24;
 const JOURNALS: i32 = 3;
 const CLIENTS: usize = 8;
-
-fn cycles() -> u32 {
-    let cycles = std::env::var("CAMBIUM_CRASH_CYCLES").ok();
-    cycles.and_then(|text| text.parse().ok()).unwrap_or(25)
-}
 
 /// What the server has acknowledged.
 #[derive(Default)]
@@ -35,7 +31,7 @@ struct Acknowledged {
 /// One transfer with a row of its own in `ledger`, so that an acknowledged one can be looked for.
 async fn transfer(client: &Client, id: i64) -> Result<(), tokio_postgres::Error> {
     let (from, to, amount) = {
-        let mut random = rand::rng();
+        let mut random = StdRng::seed_from_u64(id as u64);
         (
             random.random_range(1..=ACCOUNTS),
             random.random_range(1..=ACCOUNTS),
@@ -123,8 +119,8 @@ async fn verify(client: &Client, acknowledged: &Acknowledged) -> Result<()> {
     Ok(())
 }
 
-/// One run of the server, from its start to its violent end.
-async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Acknowledged) -> Result<()> {
+/// One run of the server, from its start to a kill after so many transactions have begun.
+async fn cycle(data: &Path, transactions: u64, next: &Arc<AtomicU64>, acknowledged: &mut Acknowledged) -> Result<()> {
     let server = Server::start(data)?;
     let stop = Arc::new(AtomicBool::new(false));
     let mut workers = Vec::new();
@@ -132,8 +128,13 @@ async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Acknowledg
         let client = server.connect().await?;
         workers.push(tokio::spawn(work(client, of, next.clone(), stop.clone())));
     }
-    let run = rand::rng().random_range(300..1500);
-    tokio::time::sleep(Duration::from_millis(run)).await;
+    let last = next.load(Ordering::Relaxed) + transactions;
+    let until_last = async {
+        while next.load(Ordering::Relaxed) < last {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(tests::PATIENCE, until_last).await?;
     server.kill()?;
     stop.store(true, Ordering::Relaxed);
     for worker in workers {
@@ -146,6 +147,17 @@ async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Acknowledg
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_changes_survive_kill_9() -> Result<()> {
+    kill_repeatedly(3, tests::SEED).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make soak"]
+async fn long_series_of_crashes() -> Result<()> {
+    kill_repeatedly(tests::amount("CAMBIUM_CRASH_CYCLES", 50), tests::fresh_seed()).await
+}
+
+async fn kill_repeatedly(cycles: u32, seed: u64) -> Result<()> {
+    let mut dice = StdRng::seed_from_u64(seed);
     let directory = tempfile::tempdir()?;
     let data = directory.path().join("data");
     let server = Server::start(&data)?;
@@ -154,9 +166,11 @@ async fn acknowledged_changes_survive_kill_9() -> Result<()> {
 
     let next = Arc::new(AtomicU64::new(1));
     let mut acknowledged = Acknowledged::default();
-    for number in 0..cycles() {
+    for number in 0..cycles {
         let in_cycle = || format!("cycle {number}");
-        cycle(&data, &next, &mut acknowledged).await.with_context(in_cycle)?;
+        cycle(&data, dice.random_range(40..300), &next, &mut acknowledged)
+            .await
+            .with_context(in_cycle)?;
         // Every other time the check is the one that recovers.
         if number % 2 == 0 {
             tests::check(&data).with_context(in_cycle)?;
@@ -169,10 +183,7 @@ async fn acknowledged_changes_survive_kill_9() -> Result<()> {
         tests::check(&data).with_context(in_cycle)?;
     }
     let (transfers, appended) = (acknowledged.transfers.len(), acknowledged.appended.len());
-    println!(
-        "{transfers} transfers and {appended} members acknowledged over {} kills",
-        cycles()
-    );
+    println!("{transfers} transfers and {appended} members acknowledged over {cycles} kills");
     assert!(
         transfers > 0 && appended > 0,
         "nothing was acknowledged: the test tested nothing"

@@ -2,8 +2,8 @@
 //! 20 MB, in one server. Loaded with COPY, queried, joined and aggregated, changed path by path from 16 connections at once,
 //! and all there after kill -9.
 //!
-//! The data is not part of the repository: `CAMBIUM_DATASETS`, or `../shared/data` beside the checkout. Without it the test
-//! says loudly that it tested nothing.
+//! The data is not part of the repository: `CAMBIUM_DATASETS`, or `../shared/data` beside the checkout. The short form
+//! takes a twentieth of the browser compatibility data.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -189,20 +189,48 @@ async fn verify(client: &Client, compat: &str, whole: &Value) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_documents_are_loaded_queried_changed_and_survive_kill_9() -> Result<()> {
+    load_change_and_kill(20).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make soak"]
+async fn long_run_on_whole_data_sets() -> Result<()> {
+    load_change_and_kill(1).await
+}
+
+/// Keeps every so many members of each section of the large document, and the one that the queries name.
+fn thin_out(whole: &mut Value, stride: usize) {
+    let sections = whole.as_object_mut().into_iter().flat_map(|whole| whole.values_mut());
+    for section in sections.filter_map(Value::as_object_mut) {
+        let mut keep = (0..).map(|at| at % stride == 0);
+        section.retain(|name, _| keep.next() == Some(true) || name == "AbortController");
+    }
+}
+
+/// Runs on all countries, and on every so many of the other documents.
+async fn load_change_and_kill(stride: usize) -> Result<()> {
     let Some(folder) = folder() else {
-        tests::skip("no data sets in ../shared/data (CAMBIUM_DATASETS names another folder)");
+        tests::skip("the data sets in ../shared/data or in CAMBIUM_DATASETS");
         return Ok(());
     };
     let countries_text = read(&folder.join("countries.jsonl"))?;
     let compat_text = read(&folder.join("browser-compat.jsonl.gz"))?;
-    let whole_text = read(&folder.join("browser-compat-one.json.gz"))?;
+    assert_eq!(compat_text.lines().count(), 20_968);
+    let is_kept = |(at, line): &(usize, &str)| at % stride == 0 || line.contains(r#""api.AbortController""#);
+    let kept = compat_text.split_inclusive('\n').enumerate().filter(is_kept);
+    let compat_text: String = kept.map(|(_, line)| line).collect();
     let parse = |text: &str| {
         text.lines()
             .map(serde_json::from_str)
             .collect::<Result<Vec<Value>, _>>()
     };
     let (countries, compat) = (parse(&countries_text)?, parse(&compat_text)?);
-    let whole: Value = serde_json::from_str(&whole_text)?;
+    let mut whole_text = read(&folder.join("browser-compat-one.json.gz"))?;
+    let mut whole: Value = serde_json::from_str(&whole_text)?;
+    if stride > 1 {
+        thin_out(&mut whole, stride);
+        whole_text = format!("{whole}\n");
+    }
 
     let directory = tempfile::tempdir()?;
     let data = directory.path().join("data");
@@ -215,7 +243,7 @@ async fn real_documents_are_loaded_queried_changed_and_survive_kill_9() -> Resul
     };
     for (table, text, count) in [
         ("countries", &countries_text, 250),
-        ("compat", &compat_text, 20_968),
+        ("compat", &compat_text, compat.len() as u64),
         ("whole", &whole_text, 1),
     ] {
         client

@@ -1,6 +1,6 @@
-//! A transaction of 300 MB: it commits in bounded memory, and a crash in the middle of its commit leaves nothing of it.
+//! A large transaction: it commits in bounded memory, and a crash in the middle of its commit leaves nothing of it.
 //!
-//! `CAMBIUM_LARGE_MB` changes the size; continuous integration uses less.
+//! `CAMBIUM_LARGE_MB` is its size in the long form. The short form is committed in chunks, but too small to spill to disk.
 
 use std::time::{Duration, Instant};
 
@@ -12,20 +12,25 @@ const ROWS_PER_MB: u64 = 1000;
 /// What the server may take beyond the size of the transaction's share that is held in memory: caches, write buffers, locks.
 const MEMORY_MAX: u64 = 1600 << 20;
 
-fn megabytes() -> u64 {
-    let given = std::env::var("CAMBIUM_LARGE_MB").ok();
-    given.and_then(|text| text.parse().ok()).unwrap_or(100)
-}
-
 fn insert(table: &str, rows: u64) -> String {
     format!("INSERT INTO {table} SELECT g, repeat(md5(g::text), 31) FROM generate_series(1, {rows}) AS g")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_transaction_takes_bounded_memory_and_is_all_or_nothing() -> Result<()> {
+async fn a_large_transaction_is_all_or_nothing() -> Result<()> {
+    commit_and_crash(10).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make soak"]
+async fn long_transaction_takes_bounded_memory() -> Result<()> {
+    commit_and_crash(tests::amount("CAMBIUM_LARGE_MB", 300)).await
+}
+
+async fn commit_and_crash(megabytes: u64) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let data = directory.path().join("data");
-    let rows = megabytes() * ROWS_PER_MB;
+    let rows = megabytes * ROWS_PER_MB;
     let server = Server::start(&data)?;
     let client = server.connect().await?;
     client
@@ -57,8 +62,7 @@ async fn a_large_transaction_takes_bounded_memory_and_is_all_or_nothing() -> Res
     assert_eq!(sum as u64, rows * 32 * 31);
     let peak = server.measure("status", "VmHWM")?;
     println!(
-        "{} MB: inserted in {:.1} s, committed in {:.1} s; peak of the server's memory {} MB",
-        megabytes(),
+        "{megabytes} MB: inserted in {:.1} s, committed in {:.1} s; peak of the server's memory {} MB",
         inserted.as_secs_f32(),
         committed.as_secs_f32(),
         peak >> 20

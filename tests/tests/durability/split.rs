@@ -2,7 +2,7 @@
 //! again meanwhile. Clients see no error but those that say to try again; every acknowledged transfer is there once, the sum is
 //! constant, and `cambium check` finds rows and index entries in order after every kill.
 //!
-//! `CAMBIUM_SPLIT_CYCLES` is the number of kills, 6 by default.
+//! `CAMBIUM_SPLIT_CYCLES` is the number of kills in the long form.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -12,20 +12,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use rand::Rng;
-use tests::Server;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use tests::{PATIENCE, Server};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
 const ACCOUNTS: i32 = 64;
 const CLIENTS: usize = 6;
-/// Longest time until all splits are done.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-fn cycles() -> u32 {
-    let cycles = std::env::var("CAMBIUM_SPLIT_CYCLES").ok();
-    cycles.and_then(|text| text.parse().ok()).unwrap_or(6)
-}
 
 async fn prepare(client: &Client) -> Result<()> {
     let statements = format!(
@@ -41,7 +35,7 @@ async fn prepare(client: &Client) -> Result<()> {
 /// One transfer, which changes an entry of each index, with a row of its own in `ledger`.
 async fn transfer(client: &Client, id: i64) -> Result<(), tokio_postgres::Error> {
     let (from, to, amount) = {
-        let mut random = rand::rng();
+        let mut random = StdRng::seed_from_u64(id as u64);
         let from = random.random_range(1..=ACCOUNTS);
         let to = 1 + (from + random.random_range(0..ACCOUNTS - 1)) % ACCOUNTS;
         (from, to, random.random_range(1..10))
@@ -88,12 +82,12 @@ async fn shards(client: &Client) -> Result<(Vec<i64>, i64)> {
 }
 
 /// Has a shard split.
-async fn split(client: &Client) -> Result<()> {
+async fn split(client: &Client, dice: &mut StdRng) -> Result<()> {
     let (own, _) = shards(client).await?;
     if own.is_empty() {
         return Ok(());
     }
-    let shard = own[rand::rng().random_range(0..own.len())];
+    let shard = own[dice.random_range(0..own.len())];
     client.execute("SELECT cambium.split_shard($1)", &[&shard]).await?;
     Ok(())
 }
@@ -110,14 +104,14 @@ async fn verify(client: &Client, acknowledged: &[i64]) -> Result<()> {
 }
 
 /// A start that is killed before it gets far.
-async fn start_in_vain(data: &Path) -> Result<()> {
+async fn start_in_vain(data: &Path, dice: &mut StdRng) -> Result<()> {
     let mut process = Command::new(tests::binary()?)
         .args(["start", "--sql", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data"])
         .arg(data)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()?;
-    let run = rand::rng().random_range(50..500);
+    let run = dice.random_range(50..500);
     tokio::time::sleep(Duration::from_millis(run)).await;
     process.kill()?;
     process.wait()?;
@@ -125,7 +119,7 @@ async fn start_in_vain(data: &Path) -> Result<()> {
 }
 
 /// One run of the server, from its start to its violent end in the middle of a split.
-async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Vec<i64>) -> Result<()> {
+async fn cycle(data: &Path, dice: &mut StdRng, next: &Arc<AtomicU64>, acknowledged: &mut Vec<i64>) -> Result<()> {
     let server = Server::start(data)?;
     let client = server.connect().await?;
     let stop = Arc::new(AtomicBool::new(false));
@@ -133,8 +127,8 @@ async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Vec<i64>) 
     for _ in 0..CLIENTS {
         workers.push(tokio::spawn(work(server.connect().await?, next.clone(), stop.clone())));
     }
-    split(&client).await?;
-    let run = rand::rng().random_range(50..1000);
+    split(&client, dice).await?;
+    let run = dice.random_range(50..1000);
     tokio::time::sleep(Duration::from_millis(run)).await;
     server.kill()?;
     for worker in workers {
@@ -145,15 +139,26 @@ async fn cycle(data: &Path, next: &Arc<AtomicU64>, acknowledged: &mut Vec<i64>) 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shards_are_split_under_load_and_across_kills() -> Result<()> {
+    split_and_kill(3, tests::SEED).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make soak"]
+async fn long_series_of_splits_and_kills() -> Result<()> {
+    split_and_kill(tests::amount("CAMBIUM_SPLIT_CYCLES", 15), tests::fresh_seed()).await
+}
+
+async fn split_and_kill(cycles: u32, seed: u64) -> Result<()> {
+    let dice = &mut StdRng::seed_from_u64(seed);
     let directory = tempfile::tempdir()?;
     let data = directory.path().join("data");
     let server = Server::start_with(&data, &["--shards", "2"])?;
     prepare(&server.connect().await?).await?;
     server.stop()?;
     let (next, mut acknowledged) = (Arc::new(AtomicU64::new(1)), Vec::new());
-    for _ in 0..cycles() {
-        cycle(&data, &next, &mut acknowledged).await?;
-        start_in_vain(&data).await?;
+    for _ in 0..cycles {
+        cycle(&data, dice, &next, &mut acknowledged).await?;
+        start_in_vain(&data, dice).await?;
         tests::check(&data)?;
     }
     // What was begun is finished, with clients at work that see nothing of it.
@@ -161,11 +166,11 @@ async fn shards_are_split_under_load_and_across_kills() -> Result<()> {
     let client = server.connect().await?;
     let stop = Arc::new(AtomicBool::new(false));
     let worker = tokio::spawn(work(server.connect().await?, next.clone(), stop.clone()));
-    split(&client).await?;
-    let deadline = Instant::now() + PATIENCE;
+    split(&client, dice).await?;
+    let (deadline, last) = (Instant::now() + PATIENCE, next.load(Ordering::Relaxed) + 20);
     let own = loop {
         let (own, moving_count) = shards(&client).await?;
-        if moving_count == 0 {
+        if moving_count == 0 && next.load(Ordering::Relaxed) >= last {
             break own;
         }
         ensure!(Instant::now() < deadline, "a split does not end: {own:?}");

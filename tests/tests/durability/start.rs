@@ -38,7 +38,8 @@ fn a_second_server_says_why_it_does_not_start() -> Result<()> {
 #[test]
 fn an_address_that_nobody_can_join_is_refused_at_once() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let own = format!("127.0.0.1:{}", tests::cluster::free_ports(1)?);
+    let port = tests::ports::Ports::reserve(1)?;
+    let own = format!("127.0.0.1:{}", port.first());
     for (join, reason) in [("127.0.0.1", "expected HOST:PORT"), (own.as_str(), "this node itself")] {
         let mut command = Command::new(tests::binary()?);
         command.args(["start", "--sql", "127.0.0.1:0", "--http", "127.0.0.1:0"]);

@@ -3,37 +3,61 @@
 //! Nodes are killed with SIGKILL (the leader of the meta group among them), stopped for seconds, cut off from others in one
 //! direction or both, reached slowly, or over connections that break again and again (`tests::wires`), one after the other;
 //! shards are split. Beside all that a node joins and another is decommissioned, so that replicas move while nodes die, from
-//! and to those as well. 12 clients work on all nodes meanwhile (`tests::workload`). In the end the history is checked.
+//! and to those as well. Clients work on all nodes meanwhile (`tests::workload`). In the end the history is checked.
 //!
 //! The cluster begins with one shard, as it does where nobody asks for more, or with eight. Its logs are purged soon, so that who
 //! was away for a while is sent a snapshot.
 //!
-//! `CAMBIUM_CHAOS_SECONDS` is how long it lasts; without it nothing is run.
+//! Faults come in rounds that have each kind once, in an order that follows from a seed. The short form is one round, the long
+//! form `CAMBIUM_CHAOS_ROUNDS`. A seed repeats the faults and the clients' transactions, but not their interleaving.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::seq::{IndexedRandom, IteratorRandom};
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
+use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, SHORT_LOG};
+use tests::cluster::{Cluster, PATIENCE, SHORT_LOG};
 use tests::wires::{Link, Wires};
-use tests::workload::{self, Endpoints, History, Load};
+use tests::workload::{self, Clients, Endpoints, Load};
 
-const CLIENTS: usize = 12;
-/// Time in which every client succeeds again once all is well.
-const RECOVERY: Duration = Duration::from_secs(30);
-/// How long a node is stopped at most, as it is four times of ten.
+/// How long a node is stopped at most.
 const STOPPED_MAX: Duration = Duration::from_secs(10);
 /// After so many faults in a row every client has to succeed: a hang would be ended by the next kill otherwise, and go unnoticed.
-const FAULTS_IN_A_ROW: u32 = 3;
-/// Time in which a node gets away from the others once all is well.
-const FAREWELL: Duration = Duration::from_secs(180);
+const FAULTS_IN_A_ROW: usize = 3;
 /// From so many shards on none is split any more.
 const SHARDS_MAX: usize = 24;
-/// Nodes are exchanged as often as this goes into the whole time, and twice at least.
-const EXCHANGE_EVERY: Duration = Duration::from_secs(120);
+/// A node is exchanged once in so many rounds.
+const ROUNDS_PER_EXCHANGE: usize = 3;
+
+/// What can go wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    Kill,
+    KillMetaLeader,
+    Stop,
+    Split,
+    Partition,
+    OneWayPartition,
+    SlowLinks,
+    LossyLinks,
+}
+
+impl Fault {
+    const ALL: [Fault; 8] = [
+        Fault::Kill,
+        Fault::KillMetaLeader,
+        Fault::Stop,
+        Fault::Split,
+        Fault::Partition,
+        Fault::OneWayPartition,
+        Fault::SlowLinks,
+        Fault::LossyLinks,
+    ];
+}
 
 /// A node takes the place of another.
 #[derive(Clone, Copy, Debug)]
@@ -51,18 +75,20 @@ struct Chaos {
     /// Where clients go, once there are some.
     endpoints: Arc<Endpoints>,
     began: Instant,
+    dice: StdRng,
     faults: BTreeMap<&'static str, u32>,
     /// The exchange that is going on.
     exchange: Option<Exchange>,
 }
 
 impl Chaos {
-    async fn begin(nodes: usize, shards: &str) -> Result<Chaos> {
+    async fn begin(nodes: usize, shards: &str, dice: StdRng) -> Result<Chaos> {
         let mut chaos = Chaos {
             cluster: Cluster::empty()?,
             wires: Wires::default(),
             endpoints: Arc::default(),
             began: Instant::now(),
+            dice,
             faults: BTreeMap::new(),
             exchange: None,
         };
@@ -89,10 +115,10 @@ impl Chaos {
         *self.faults.entry(fault).or_default() += 1;
     }
 
-    fn any(&self) -> Result<usize> {
+    fn any(&mut self) -> Result<usize> {
         self.cluster
             .running()
-            .choose(&mut rand::rng())
+            .choose(&mut self.dice)
             .copied()
             .context("no node runs")
     }
@@ -109,7 +135,7 @@ impl Chaos {
         Value::Null
     }
 
-    async fn meta_leader(&self) -> Result<usize> {
+    async fn meta_leader(&mut self) -> Result<usize> {
         match self.overview().await["by"].as_u64() {
             Some(leader) => Ok(leader as usize),
             None => self.any(),
@@ -117,56 +143,43 @@ impl Chaos {
     }
 
     /// Something goes wrong, and is mended.
-    async fn happen(&mut self) -> Result<()> {
-        let (dice, lasts) = (
-            rand::random_range(0..15),
-            Duration::from_millis(rand::random_range(200..4000)),
-        );
-        match dice {
-            0..3 => {
-                let node = self.any()?;
-                self.kill(node, lasts).await
+    async fn happen(&mut self, fault: Fault) -> Result<()> {
+        let lasts = Duration::from_millis(self.dice.random_range(200..4000));
+        let node = self.any()?;
+        let (name, link) = match fault {
+            Fault::Kill => return self.kill(node, lasts).await,
+            Fault::KillMetaLeader => {
+                let leader = self.meta_leader().await?;
+                return self.kill(leader, lasts).await;
             }
-            3..5 => {
-                let node = self.meta_leader().await?;
-                self.kill(node, lasts).await
-            }
-            5..7 => {
-                let node = self.any()?;
-                let lasts = (lasts * 4).min(STOPPED_MAX);
-                self.note("SIGSTOP", &format!("node {node}, {lasts:?}"));
-                self.cluster.pause(node)?;
-                tokio::time::sleep(lasts).await;
-                self.cluster.resume(node)
-            }
-            7 => self.split().await,
-            _ => {
-                let running = self.cluster.running();
-                let one = self.any()?;
-                let others = running.iter().copied().filter(|node| *node != one);
-                let (fault, link) = match dice {
-                    8..10 => ("partition", Link::Silent),
-                    10 => ("one-way partition", Link::Silent),
-                    11..13 => (
-                        "slow links",
-                        Link::Slow(Duration::from_millis(rand::random_range(5..100))),
-                    ),
-                    _ => ("lossy links", Link::Lossy(rand::random_range(0.01..0.2))),
-                };
-                let links: Vec<(usize, usize)> = match dice {
-                    10 => {
-                        let other = others.choose(&mut rand::rng()).context("a cluster has two nodes")?;
-                        vec![(one, other)]
-                    }
-                    _ => others.flat_map(|node| [(one, node), (node, one)]).collect(),
-                };
-                self.note(fault, &format!("{links:?}, {link:?}, {lasts:?}"));
-                links.iter().for_each(|(from, to)| self.wires.set(*from, *to, link));
-                tokio::time::sleep(lasts).await;
-                self.wires.heal();
-                Ok(())
-            }
-        }
+            Fault::Stop => return self.stop(node, (lasts * 4).min(STOPPED_MAX)).await,
+            Fault::Split => return self.split().await,
+            Fault::Partition => ("partition", Link::Silent),
+            Fault::OneWayPartition => ("one-way partition", Link::Silent),
+            Fault::SlowLinks => (
+                "slow links",
+                Link::Slow(Duration::from_millis(self.dice.random_range(5..100))),
+            ),
+            Fault::LossyLinks => ("lossy links", Link::Lossy(self.dice.random_range(0.01..0.2))),
+        };
+        let others = self.cluster.running().into_iter().filter(|other| *other != node);
+        let links: Vec<(usize, usize)> = if fault == Fault::OneWayPartition {
+            vec![(node, others.choose(&mut self.dice).context("a cluster has two nodes")?)]
+        } else {
+            others.flat_map(|other| [(node, other), (other, node)]).collect()
+        };
+        self.note(name, &format!("{links:?}, {link:?}, {lasts:?}"));
+        links.iter().for_each(|(from, to)| self.wires.set(*from, *to, link));
+        tokio::time::sleep(lasts).await;
+        self.wires.heal();
+        Ok(())
+    }
+
+    async fn stop(&mut self, node: usize, lasts: Duration) -> Result<()> {
+        self.note("SIGSTOP", &format!("node {node}, {lasts:?}"));
+        self.cluster.pause(node)?;
+        tokio::time::sleep(lasts).await;
+        self.cluster.resume(node)
     }
 
     async fn kill(&mut self, node: usize, lasts: Duration) -> Result<()> {
@@ -202,7 +215,7 @@ impl Chaos {
         let owns = |shard: &&Value| shard["shard"] != 0 && shard["split_into"] == json!([]);
         let shards = overview["shards"].as_array().into_iter().flatten();
         let own: Vec<&Value> = shards.filter(owns).collect();
-        let chosen = own.choose(&mut rand::rng()).filter(|_| own.len() < SHARDS_MAX);
+        let chosen = own.choose(&mut self.dice).filter(|_| own.len() < SHARDS_MAX);
         if let Some(shard) = chosen.map(|shard| &shard["shard"])
             && self.order("POST", &format!("/admin/shards/{shard}/split")).await
         {
@@ -269,7 +282,7 @@ impl Chaos {
 
     /// Waits until an exchange that is going on is over.
     async fn finish_exchange(&mut self) -> Result<()> {
-        let deadline = Instant::now() + FAREWELL;
+        let deadline = Instant::now() + PATIENCE;
         while let Some(exchange) = self.exchange {
             self.go_on().await?;
             ensure!(Instant::now() < deadline, "it does not end: {exchange:?}");
@@ -279,57 +292,61 @@ impl Chaos {
     }
 }
 
-/// Waits until every client has succeeded with something it began from now on.
-async fn everybody_succeeds(history: &History) -> Result<()> {
-    let (now, deadline) = (history.now(), Instant::now() + RECOVERY);
-    loop {
-        let gaps = history.gaps_after(now);
-        if gaps.values().all(Option::is_some) {
-            return Ok(());
-        }
-        ensure!(Instant::now() < deadline, "clients do not succeed any more: {gaps:?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_acknowledged_is_lost_whatever_happens_to_nodes() -> Result<()> {
+    campaign(1, Clients::paced()).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn nothing_acknowledged_is_lost_whatever_happens_to_nodes() -> Result<()> {
-    let Some(seconds) = tests::asked("CAMBIUM_CHAOS_SECONDS", "chaos among real processes runs") else {
-        return Ok(());
-    };
-    let lasts = Duration::from_secs(seconds);
-    let shards = if rand::random_bool(0.5) { "1" } else { "8" };
-    let mut chaos = Chaos::begin(3, shards).await?;
+#[ignore = "long: make soak"]
+async fn long_chaos() -> Result<()> {
+    campaign(tests::amount("CAMBIUM_CHAOS_ROUNDS", 45), Clients::busy())
+        .await
+        .map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_recovery_from_faults() -> Result<()> {
+    let recovery = campaign(3, Clients::busy()).await?;
+    tests::within("every client succeeds after faults", recovery, Duration::from_secs(30));
+    Ok(())
+}
+
+/// Runs so many rounds of faults and checks the history. Returns the longest time until all clients succeeded after faults.
+async fn campaign(rounds: usize, clients: Clients) -> Result<Duration> {
+    let mut dice = StdRng::seed_from_u64(clients.seed);
+    let shards = if dice.random() { "1" } else { "8" };
     // Every other time in shards that were founded for one database.
-    let database = match rand::random_bool(0.5) {
-        true => "kept",
-        false => "cambium",
-    };
+    let database = if dice.random() { "kept" } else { "cambium" };
+    let mut chaos = Chaos::begin(3, shards, dice).await?;
     println!("in database {database}, founded with {shards} shards");
     if database == "kept" {
         let client = chaos.cluster.connect(1).await?;
         client.batch_execute("CREATE DATABASE kept WITH replicas = 3").await?;
     }
-    let load = Load::within(&chaos.cluster, database, CLIENTS).await?;
+    let load = Load::within(&chaos.cluster, database, clients).await?;
     chaos.endpoints = load.endpoints.clone();
-    let began = Instant::now();
-    let exchange_count = (lasts.div_duration_f64(EXCHANGE_EVERY) as u32).max(2);
-    let mut exchanges: Vec<Duration> = (0..exchange_count).map(|at| lasts * at / exchange_count).collect();
-    exchanges.reverse();
-    for round in (1..).take_while(|_| began.elapsed() < lasts) {
-        if chaos.exchange.is_none() && exchanges.pop_if(|at| began.elapsed() >= *at).is_some() {
+    load.history.await_recovery(0, clients.count).await?;
+    let mut recovery = Duration::ZERO;
+    for round in 0..rounds {
+        if round % ROUNDS_PER_EXCHANGE == 0 && chaos.exchange.is_none() {
             chaos.begin_exchange().await?;
         }
-        chaos.happen().await?;
-        chaos.go_on().await?;
-        let pause = tokio::time::sleep(Duration::from_millis(rand::random_range(500..3000)));
-        if round % FAULTS_IN_A_ROW == 0 {
-            everybody_succeeds(&load.history).await?;
+        let mut faults = Fault::ALL;
+        faults.shuffle(&mut chaos.dice);
+        for in_a_row in faults.chunks(FAULTS_IN_A_ROW) {
+            for fault in in_a_row {
+                tokio::time::sleep(Duration::from_millis(chaos.dice.random_range(500..3000))).await;
+                chaos.happen(*fault).await?;
+                chaos.go_on().await?;
+            }
+            recovery = recovery.max(load.history.await_everybody().await?);
         }
-        pause.await;
     }
     chaos.finish_exchange().await?;
-    everybody_succeeds(&load.history).await?;
+    recovery = recovery.max(load.history.await_everybody().await?);
+    load.history.await_each_kind().await?;
     let history = load.stop().await?;
     chaos.cluster.settle().await?;
     let mut tally = None;
@@ -340,13 +357,8 @@ async fn nothing_acknowledged_is_lost_whatever_happens_to_nodes() -> Result<()> 
     }
     let tally = tally.context("nobody was asked")?;
     chaos.cluster.compare_replicas().await?;
-    let pause = history.longest_pause(CLIENTS, 0..history.now());
+    let pause = history.longest_pause(clients.count, 0..history.now());
     println!("{:?}\n{tally}longest pause of a client: {pause:.1?}", chaos.faults);
-    for kind in ["transfer", "append", "count", "withdraw", "define"] {
-        ensure!(
-            tally.committed(kind) > 0,
-            "nothing was tested: no {kind} was acknowledged"
-        );
-    }
-    chaos.cluster.finish().await
+    chaos.cluster.finish().await?;
+    Ok(recovery)
 }

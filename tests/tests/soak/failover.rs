@@ -1,21 +1,34 @@
-//! Failover: how long clients wait when the node dies that leads what they need.
+//! Failover: under load, the node that leads most shards is killed with SIGKILL. Every client goes on, and nothing
+//! acknowledged is lost.
 //!
-//! Under load, whoever leads most shards is killed with SIGKILL; the time until each client succeeds again with something it
-//! began after the kill is one sample. `CAMBIUM_FAILOVER_KILLS` is the number of kills; without it nothing is run.
+//! The time until a client succeeds again with a transaction that it began after the kill is one sample; `make bench` bounds
+//! their 99th percentile. `CAMBIUM_FAILOVER_KILLS` is the number of kills in the long form.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use tests::cluster::Cluster;
-use tests::workload::{self, Load};
+use tests::workload::{self, Clients, Load};
 
-const CLIENTS: usize = 12;
-/// 99 of 100 clients succeed again in this time.
-const WANTED: Duration = Duration::from_secs(3);
-/// After fewer kills that would be nearly all clients, and a single election more than usual would decide: then it is 90 of 100.
-const KILLS_MIN: u64 = 20;
-/// Longest time until all have.
-const PATIENCE: Duration = Duration::from_secs(30);
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn clients_go_on_after_a_leader_has_died() -> Result<()> {
+    kill_leaders(2, Clients::paced()).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "long: make soak"]
+async fn long_series_of_failovers() -> Result<()> {
+    let kills = tests::amount("CAMBIUM_FAILOVER_KILLS", 30);
+    kill_leaders(kills, Clients::busy()).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_failover() -> Result<()> {
+    let p99 = kill_leaders(30, Clients::busy()).await?;
+    tests::within("failover, p99 of 30 kills", p99, Duration::from_secs(3));
+    Ok(())
+}
 
 /// The node that leads most groups, the meta group counting twice.
 async fn leader(cluster: &Cluster) -> Result<usize> {
@@ -29,34 +42,21 @@ async fn leader(cluster: &Cluster) -> Result<usize> {
     cluster.running().into_iter().max_by_key(weight).context("no node runs")
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn clients_go_on_soon_after_a_leader_has_died() -> Result<()> {
-    let Some(kills) = tests::asked("CAMBIUM_FAILOVER_KILLS", "failover is measured") else {
-        return Ok(());
-    };
+/// Kills and restarts a leader so many times. Returns the 99th percentile of the clients' waits.
+async fn kill_leaders(kills: u32, clients: Clients) -> Result<Duration> {
     let mut cluster = Cluster::start(3).await?;
-    let load = Load::on(&cluster, CLIENTS).await?;
-    let history = &load.history;
+    let load = Load::on(&cluster, clients).await?;
     let mut samples: Vec<Duration> = Vec::new();
     for kill in 0..kills {
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        load.history.await_commits(3 * clients.count).await?;
         let node = leader(&cluster).await?;
-        let moment = history.now();
+        let moment = load.history.now();
         cluster.kill(node)?;
         load.endpoints.follow(&cluster, &[]);
-        let deadline = Instant::now() + PATIENCE;
-        let gaps = loop {
-            let mut gaps = history.gaps_after(moment);
-            gaps.retain(|client, _| *client < CLIENTS);
-            if gaps.len() == CLIENTS && gaps.values().all(Option::is_some) {
-                break gaps;
-            }
-            ensure!(Instant::now() < deadline, "clients do not succeed any more: {gaps:?}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        };
-        let longest = gaps.values().flatten().max().copied().unwrap_or_default();
+        let gaps = load.history.await_recovery(moment, clients.count).await?;
+        let longest = gaps.iter().max().copied().unwrap_or_default();
         println!("kill {kill}: node {node}, the last client after {longest:?}");
-        samples.extend(gaps.into_values().flatten());
+        samples.extend(gaps);
         cluster.restart(node).await?;
         load.endpoints.follow(&cluster, &[]);
         cluster.settle().await?;
@@ -65,15 +65,11 @@ async fn clients_go_on_soon_after_a_leader_has_died() -> Result<()> {
     let client = cluster.connect(cluster.running()[0]).await?;
     println!("{}", workload::judge(&client, &history).await?);
     samples.sort_unstable();
-    let of_hundred = |part: usize| samples[(samples.len() * part / 100).min(samples.len() - 1)];
+    let [p50, p90, p99] = [50, 90, 99].map(|percent| samples[samples.len() * percent / 100]);
     println!(
-        "{kills} kills, {} clients: succeeded again after {:?} (p50), {:?} (p90), {:?} (p99)",
-        samples.len(),
-        of_hundred(50),
-        of_hundred(90),
-        of_hundred(99)
+        "{kills} kills, {} samples: succeeded again after {p50:?} (p50), {p90:?} (p90), {p99:?} (p99)",
+        samples.len()
     );
-    let part = if kills < KILLS_MIN { 90 } else { 99 };
-    ensure!(of_hundred(part) < WANTED, "p{part} is {:?}", of_hundred(part));
-    cluster.finish().await
+    cluster.finish().await?;
+    Ok(p99)
 }

@@ -1,14 +1,15 @@
 //! Grown: the only shard of a cluster gets so many rows that it is split by itself, while clients move money. They see nothing worse
 //! than an error they may retry, and each half has half of the rows. Prints how long the split took, and how long a client waited.
 //!
-//! `CAMBIUM_GROWN_MB` is how much is copied into it at most, which takes ten times as much of the disk; without it nothing is run.
+//! `CAMBIUM_GROWN_MB` is how much is copied into it at most, which takes ten times as much of the disk. Only
+//! a long form exists, because the size at which a shard splits is not an option.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use tests::cluster::Cluster;
-use tests::workload::{self, Cargo, History, Load};
+use tests::workload::{self, Cargo, Clients, History, Load};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
@@ -16,8 +17,8 @@ const CLIENTS: usize = 2;
 const ROWS_PER_MB: usize = 250;
 /// Rows of a transaction.
 const ROWS_AT_ONCE: usize = 1000;
-/// Longest time until the shard is split when nothing more is copied into it.
-const PATIENCE: Duration = Duration::from_secs(300);
+/// Guards against a split that never ends.
+const PATIENCE: Duration = Duration::from_secs(1200);
 /// Time between two looks at the split.
 const LOOK: Duration = Duration::from_millis(100);
 
@@ -48,16 +49,22 @@ async fn await_split(client: Client, history: Arc<History>) -> Result<Split> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_shard_that_has_grown_is_split_under_load() -> Result<()> {
-    let Some(megabytes) = tests::asked("CAMBIUM_GROWN_MB", "a shard grows until it is split") else {
-        return Ok(());
-    };
+#[ignore = "long: make soak"]
+async fn long_growth_of_a_shard_until_it_splits() -> Result<()> {
+    let megabytes: usize = tests::amount("CAMBIUM_GROWN_MB", 650);
     let mut cluster = Cluster::alone(&["--shards", "1"]).await?;
     for _ in 0..2 {
         cluster.join(1).await?;
     }
     cluster.settle().await?;
-    let load = Load::on(&cluster, CLIENTS).await?;
+    let load = Load::on(
+        &cluster,
+        Clients {
+            count: CLIENTS,
+            ..Clients::busy()
+        },
+    )
+    .await?;
     let history = load.history.clone();
     let client = cluster.connect(1).await?;
     let cargo = Cargo::prepare(&client).await?;
@@ -66,7 +73,7 @@ async fn a_shard_that_has_grown_is_split_under_load() -> Result<()> {
     let started = history.now();
     let (mut rows, mut repeated_count) = (0, 0);
     // With much more in it, a half would soon be split as well.
-    while rows < megabytes as usize * ROWS_PER_MB && !split.is_finished() {
+    while rows < megabytes * ROWS_PER_MB && !split.is_finished() {
         match cargo.load(&client, rows..rows + ROWS_AT_ONCE).await {
             Ok(()) => rows += ROWS_AT_ONCE,
             // Who holds locks when the halves take over may lose them.

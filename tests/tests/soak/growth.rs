@@ -1,6 +1,6 @@
 //! Growth: a cluster of three with some data grows to five and shrinks to three again under load, and its clients see nothing
 //! worse than an error they may retry. Each time little more moves than has to. Prints throughput and times of each phase.
-//! `CAMBIUM_GROWTH_SECONDS` is how long it stays at each size; without it nothing is run.
+//! `CAMBIUM_GROWTH_COMMITS` is the number of commits at each size in the long form.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -8,21 +8,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use checkers::lists::Outcome;
 use tests::cluster::{Cluster, PATIENCE, SHORT_LOG};
-use tests::workload::{self, Cargo, Event, Load};
+use tests::workload::{self, Cargo, Clients, Event, Load};
 
-const CLIENTS: usize = 12;
 /// What two nodes of five hold.
 const SHARE: f64 = 0.4;
 /// How much more than its share may move.
 const SLACK: f64 = 1.35;
-/// Rows that are there to be moved, some 100 MB, and how many of them come in one transaction.
-const ROWS: usize = 25_000;
-const ROWS_AT_ONCE: usize = 2500;
+/// Rows of 4 kB in one transaction.
+const ROWS_AT_ONCE: usize = 500;
 
-async fn fill(cluster: &Cluster) -> Result<()> {
+async fn fill(cluster: &Cluster, rows: usize) -> Result<()> {
     let client = cluster.connect(1).await?;
     let cargo = Cargo::prepare(&client).await?;
-    for from in (0..ROWS).step_by(ROWS_AT_ONCE) {
+    for from in (0..rows).step_by(ROWS_AT_ONCE) {
         cargo.load(&client, from..from + ROWS_AT_ONCE).await?;
     }
     Ok(())
@@ -64,10 +62,10 @@ async fn spread(cluster: &Cluster) -> Result<BTreeSet<(u64, u64)>> {
 }
 
 /// A line of the table: what clients did between two moments.
-fn line(name: &str, events: &[Event], (from, to): (u64, u64), moved: &str) {
+fn line(name: &str, events: &[Event], clients: usize, (from, to): (u64, u64), moved: &str) {
     let in_phase = events
         .iter()
-        .filter(|event| event.client < CLIENTS && (from..to).contains(&event.ended));
+        .filter(|event| event.client < clients && (from..to).contains(&event.ended));
     let (mut times, mut failed) = (Vec::new(), 0);
     for event in in_phase {
         match event.outcome {
@@ -86,23 +84,31 @@ fn line(name: &str, events: &[Event], (from, to): (u64, u64), moved: &str) {
     );
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+/// The rows are several times what a log keeps, so new replicas start from snapshots.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_grows_and_shrinks_under_load() -> Result<()> {
-    let Some(seconds) = tests::asked("CAMBIUM_GROWTH_SECONDS", "growth is measured") else {
-        return Ok(());
-    };
-    let stay = Duration::from_secs(seconds);
+    grow_and_shrink(1000, 30, Clients::paced()).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "long: make soak"]
+async fn long_growth_with_100_megabytes() -> Result<()> {
+    grow_and_shrink(25_000, tests::amount("CAMBIUM_GROWTH_COMMITS", 3000), Clients::busy()).await
+}
+
+/// Goes from three nodes to five and back with so many rows, and stays at each size for so many commits.
+async fn grow_and_shrink(rows: usize, commits: usize, clients: Clients) -> Result<()> {
     let mut cluster = Cluster::alone(&SHORT_LOG).await?;
     for _ in 0..2 {
         cluster.join(1).await?;
     }
     cluster.settle().await?;
-    fill(&cluster).await?;
+    fill(&cluster, rows).await?;
     let first = cluster.running()[0];
-    let load = Load::on(&cluster, CLIENTS).await?;
+    let load = Load::on(&cluster, clients).await?;
     let history = load.history.clone();
     let mut phases = vec![("3 nodes", history.now(), String::new())];
-    tokio::time::sleep(stay).await;
+    history.await_commits(commits).await?;
 
     let before = placement(&cluster).await?;
     phases.push(("3 → 5", history.now(), String::new()));
@@ -114,7 +120,7 @@ async fn a_cluster_grows_and_shrinks_under_load() -> Result<()> {
     let moved_out = grown.difference(&before).count() as f64 / grown.len() as f64;
     phases[1].2 = format!("{moved_out:.2}, its share is {SHARE:.2}");
     phases.push(("5 nodes", history.now(), String::new()));
-    tokio::time::sleep(stay).await;
+    history.await_commits(commits).await?;
 
     phases.push(("5 → 3", history.now(), String::new()));
     let leaving = [2, 3];
@@ -139,7 +145,7 @@ async fn a_cluster_grows_and_shrinks_under_load() -> Result<()> {
     let moved_back = shrunk.difference(&grown).count() as f64 / shrunk.len() as f64;
     phases[3].2 = format!("{moved_back:.2}, its share is {SHARE:.2}");
     phases.push(("3 nodes", history.now(), String::new()));
-    tokio::time::sleep(stay).await;
+    history.await_commits(commits).await?;
     let end = history.now();
     load.stop().await?;
     workload::judge(&cluster.connect(first).await?, &history).await?;
@@ -148,7 +154,7 @@ async fn a_cluster_grows_and_shrinks_under_load() -> Result<()> {
     let events = history.events();
     for (place, (name, from, moved)) in phases.iter().enumerate() {
         let to = phases.get(place + 1).map_or(end, |(_, next, _)| *next);
-        line(name, &events, (*from, to), moved);
+        line(name, &events, clients.count, (*from, to), moved);
     }
     println!("{:?}", history.errors());
     let worse = history.worse_errors();

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use tests::Server;
-use tests::workload::{self, Endpoints, History, Load};
+use tests::workload::{self, Clients, Endpoints, History, Load};
 
 const KILLS: u32 = 4;
 
@@ -18,22 +20,23 @@ async fn one_node_that_is_killed_keeps_its_promises_to_the_workload() -> Result<
     let at = |server: &Server| [("127.0.0.1".to_owned(), server.port())];
     let endpoints = Endpoints::new(at(&server));
     let history = Arc::new(History::default());
-    let load = Load::start(&endpoints, &history, 12);
+    let clients = Clients {
+        count: 12,
+        pause_max: Duration::ZERO,
+        seed: tests::SEED,
+    };
+    let load = Load::start(&endpoints, &history, clients);
+    let mut dice = StdRng::seed_from_u64(tests::SEED);
     for _ in 0..KILLS {
-        tokio::time::sleep(Duration::from_millis(rand::random_range(500..2500))).await;
+        history.await_commits(dice.random_range(30..150)).await?;
         server.kill()?;
         server = Server::start(&data)?;
         endpoints.set(at(&server));
     }
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    history.await_commits(50).await?;
+    history.await_each_kind().await?;
     load.stop().await?;
     let tally = workload::judge(&server.connect().await?, &history).await?;
     println!("{tally}");
-    for kind in ["transfer", "append", "count", "withdraw", "define"] {
-        ensure!(
-            tally.committed(kind) > 0,
-            "nothing was tested: no {kind} was acknowledged"
-        );
-    }
     server.stop()
 }

@@ -1,25 +1,29 @@
-//! Cancel requests and timeouts reach a statement wherever it computes: in DDL over many rows as in queries. So does the end of a
-//! node: it does not wait for others that stop as well.
+//! Cancel requests and timeouts reach a statement wherever it computes: in DDL over many rows as in queries.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use tests::Server;
-use tests::cluster::Cluster;
+use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-/// docs/architecture.md promises 100 ms; a debug build on a busy machine gets some more, and what took seconds is still caught.
-const PROMPT: Duration = Duration::from_millis(800);
-/// How long a statement may run before it is stopped: less than any of them takes.
+/// How long a statement runs before it is stopped.
 const BEFORE: Duration = Duration::from_millis(100);
 
-/// Two seconds are usual; a node that waits for one that has stopped takes eight and more.
-const STOPPED: Duration = Duration::from_secs(6);
+/// What the statements would change.
+const STATE: &str = "SELECT concat_ws(' ', (SELECT count(*) FROM pg_index), (SELECT count(*) FROM pg_constraint),
+    (SELECT pg_typeof(a)::text || ' ' || b FROM t WHERE id = 1))";
 
-const ROWS: &str = "CREATE TABLE t (id int PRIMARY KEY, a int, b text, d jsonb);
-    INSERT INTO t SELECT g, g % 1000, 'text ' || g, jsonb_build_object('a', g, 'b', g::text) FROM generate_series(1, 40000) AS g;
-    CREATE TABLE bare (id int NOT NULL, d jsonb);
-    INSERT INTO bare SELECT id, d FROM t";
+async fn fill(client: &Client, rows: u32) -> Result<()> {
+    let statements = format!(
+        "CREATE TABLE t (id int PRIMARY KEY, a int, b text, d jsonb);
+         INSERT INTO t SELECT g, g % 1000, 'text ' || g, jsonb_build_object('a', g, 'b', g::text)
+           FROM generate_series(1, {rows}) AS g;
+         CREATE TABLE bare (id int NOT NULL, d jsonb);
+         INSERT INTO bare SELECT id, d FROM t"
+    );
+    Ok(client.batch_execute(&statements).await?)
+}
 
 const STATEMENTS: [&str; 8] = [
     "CREATE INDEX ON t ((d->>'b'), b, (md5(b)))",
@@ -33,31 +37,76 @@ const STATEMENTS: [&str; 8] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_statement_over_many_rows_stops_at_once() -> Result<()> {
+async fn a_statement_over_many_rows_is_stopped_and_leaves_nothing() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let server = Server::start(&directory.path().join("data"))?;
-    let client = server.connect().await?;
-    client.batch_execute(ROWS).await?;
+    let watcher = server.connect().await?;
+    fill(&watcher, 5000).await?;
+    let before: String = watcher.query_one(STATE, &[]).await?.get(0);
     for statement in STATEMENTS {
-        client
-            .batch_execute(&format!("SET statement_timeout = {}", BEFORE.as_millis()))
-            .await?;
-        let started = Instant::now();
-        stopped(statement, client.batch_execute(statement).await)?;
-        prompt(statement, "timeout", started.elapsed().saturating_sub(BEFORE))?;
-
-        client.batch_execute("SET statement_timeout = 0").await?;
-        let token = client.cancel_token();
-        let cancelled = tokio::spawn(async move {
-            tokio::time::sleep(BEFORE).await;
-            let at = Instant::now();
-            token.cancel_query(tokio_postgres::NoTls).await.map(|()| at)
-        });
-        stopped(statement, client.batch_execute(statement).await)?;
-        let ended = Instant::now();
-        prompt(statement, "cancel", ended.saturating_duration_since(cancelled.await??))?;
+        // On a machine that is fast enough to finish the statement, its transaction is still open when it is stopped.
+        let endless = format!("{statement}; SELECT pg_sleep(3600)");
+        time_out(&server, &endless).await?;
+        cancel(&server, &watcher, &endless).await?;
+        let after: String = watcher.query_one(STATE, &[]).await?.get(0);
+        ensure!(after == before, "{statement}: {before} became {after}");
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_stop_of_statements_over_many_rows() -> Result<()> {
+    // The aim is 100 ms for an optimised build on an idle machine.
+    const PROMPT: Duration = Duration::from_millis(800);
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let watcher = server.connect().await?;
+    fill(&watcher, 40_000).await?;
+    for statement in STATEMENTS {
+        tests::within(
+            &format!("timeout: {statement}"),
+            time_out(&server, statement).await?,
+            PROMPT,
+        );
+        tests::within(
+            &format!("cancel: {statement}"),
+            cancel(&server, &watcher, statement).await?,
+            PROMPT,
+        );
+    }
+    Ok(())
+}
+
+/// Lets a statement run into its timeout. Returns how long it went on after that.
+async fn time_out(server: &Server, statement: &str) -> Result<Duration> {
+    let client = server.connect().await?;
+    client
+        .batch_execute(&format!("SET statement_timeout = {}", BEFORE.as_millis()))
+        .await?;
+    let started = Instant::now();
+    stopped(statement, client.batch_execute(statement).await)?;
+    Ok(started.elapsed().saturating_sub(BEFORE))
+}
+
+/// Cancels a statement once it runs. Returns how long it went on after that.
+async fn cancel(server: &Server, watcher: &Client, statement: &str) -> Result<Duration> {
+    let client = server.connect().await?;
+    let session: i32 = client.query_one("SELECT pg_backend_pid()", &[]).await?.get(0);
+    let request = async {
+        let running =
+            "SELECT FROM pg_stat_activity WHERE pid = $1 AND state = 'active' AND query NOT LIKE '%pg_backend_pid%'";
+        while watcher.query(running, &[&session]).await?.is_empty() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        tokio::time::sleep(BEFORE).await;
+        let asked = Instant::now();
+        client.cancel_token().cancel_query(tokio_postgres::NoTls).await?;
+        anyhow::Ok(asked)
+    };
+    let run = async { stopped(statement, client.batch_execute(statement).await) };
+    let (asked, ()) = tokio::try_join!(request, run)?;
+    Ok(asked.elapsed())
 }
 
 fn stopped(statement: &str, result: Result<(), tokio_postgres::Error>) -> Result<()> {
@@ -66,40 +115,4 @@ fn stopped(statement: &str, result: Result<(), tokio_postgres::Error>) -> Result
         Err(error) if error.code() == Some(&SqlState::QUERY_CANCELED) => Ok(()),
         Err(error) => bail!("{statement}: {error:?}"),
     }
-}
-
-fn prompt(statement: &str, how: &str, took: Duration) -> Result<()> {
-    println!("{how}: {took:?}: {statement}");
-    if took > PROMPT {
-        bail!("{statement}: {how} took {took:?}");
-    }
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_stop_at_once_whatever_they_have_to_tell_each_other() -> Result<()> {
-    let mut cluster = Cluster::start(3).await?;
-    let client = cluster.connect(1).await?;
-    client
-        .batch_execute("CREATE TABLE news (id int PRIMARY KEY, doc jsonb)")
-        .await?;
-    for round in 0..3 {
-        let client = cluster.connect(1).await?;
-        for id in 0..50 {
-            // A path that is new, and registered a moment later.
-            let insert = format!("INSERT INTO news VALUES ({round}{id:02}, '{{\"path {round}-{id}\": 1}}')");
-            client.batch_execute(&insert).await?;
-        }
-        let began = Instant::now();
-        cluster.stop_all().await?;
-        let took = began.elapsed();
-        ensure!(took < STOPPED, "the nodes took {took:?} to stop");
-        for node in 1..=3 {
-            cluster.spawn(node)?;
-        }
-        for node in 1..=3 {
-            cluster.ready(node).await?;
-        }
-    }
-    cluster.finish().await
 }

@@ -10,8 +10,6 @@
 //! Read the last column with care: SERIALIZABLE here is strict two-phase locking. Where PostgreSQL lets both run and aborts
 //! one at the end, Cambium lets one wait; where both would wait for each other, one fails. No anomaly commits.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use tests::Server;
 use tests::interleaving::{Step, run};
@@ -339,7 +337,7 @@ async fn a_serializable_scan_of_a_path_blocks_writers_of_that_path_only() -> Res
     ];
     let steps = steps.map(|(session, sql)| (session, sql.to_owned()));
     let clients = vec![server.connect().await?, server.connect().await?];
-    let transcript = tokio::time::timeout(Duration::from_secs(60), run(clients, &watcher, &steps)).await??;
+    let transcript = tokio::time::timeout(tests::PATIENCE, run(clients, &watcher, &steps)).await??;
     let waited: Vec<bool> = transcript.iter().map(|step| step.has_waited).collect();
     assert_eq!(waited, [false, false, false, false, false, true, false]);
     assert!(all_committed(&transcript));

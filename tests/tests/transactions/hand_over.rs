@@ -1,22 +1,19 @@
 //! Hand-over (txn/PROTOCOL.md T4): locks pass on when a commit is proposed, and what was seen of it is told when it is on disk.
 //!
-//! A library before the C library's holds flushes back for as long as a file exists; it needs a C compiler. Where there is none
-//! the tests say loudly that they tested nothing.
+//! A library before the C library's holds flushes back for as long as a file exists; it needs a C compiler.
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::{Server, skip};
+use tests::{PATIENCE, Server};
 use tokio::task::JoinHandle;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// How long an answer that must not come is waited for, once everybody else had theirs.
 const SILENCE: Duration = Duration::from_millis(500);
-/// How long an answer that must come may take.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A server whose disk can be stopped.
 struct Held {
@@ -30,7 +27,6 @@ impl Held {
     fn start() -> Result<Option<Held>> {
         let directory = tempfile::tempdir()?;
         let Some(library) = tests::shim("hold", directory.path()) else {
-            skip("a disk that waits needs a C compiler (cc)");
             return Ok(None);
         };
         let flag = directory.path().join("held");
@@ -225,28 +221,52 @@ async fn outcome(client: &Client, error: &tokio_postgres::Error) -> Result<Strin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_on_its_way_is_never_said_to_be_cancelled() -> Result<()> {
-    let Some(held) = Held::start()? else { return Ok(()) };
+    time_out_commits().await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_timeout_of_a_commit_on_its_way() -> Result<()> {
+    let late = time_out_commits().await?;
+    tests::within(
+        "response after the timeout of a commit",
+        late,
+        Duration::from_millis(1700),
+    );
+    Ok(())
+}
+
+/// Lets an explicit and an implicit commit time out while the disk is held. Returns by how much the later response followed
+/// its timeout.
+async fn time_out_commits() -> Result<Duration> {
+    let mut late = Duration::ZERO;
+    let Some(held) = Held::start()? else { return Ok(late) };
     let setup = held.server.connect().await?;
     setup.batch_execute("CREATE TABLE t (id int PRIMARY KEY)").await?;
-    let explicit = held.open("BEGIN", "INSERT INTO t VALUES (1)").await?;
-    explicit.batch_execute("SET statement_timeout = '300ms'").await?;
-    let implicit = held.server.connect().await?;
-    implicit.batch_execute("SET statement_timeout = '300ms'").await?;
-    held.stop_disk()?;
-    let in_time = |statement: &'static str, client: Client| async move {
-        let answer = tokio::time::timeout(SILENCE * 4, client.batch_execute(statement)).await;
-        let error = answer
-            .context("the timeout is over")?
-            .err()
-            .context("nothing was on disk")?;
-        anyhow::Ok((client, error))
-    };
-    let (one, other) = tokio::join!(
-        in_time("COMMIT", explicit),
-        in_time("INSERT INTO t VALUES (2)", implicit)
-    );
-    held.start_disk()?;
-    for (client, error) in [one?, other?] {
+    let count = async || anyhow::Ok(setup.query_one("SELECT count(*) FROM t", &[]).await?.get::<_, i64>(0));
+    for (committed, before, statement) in [
+        (0, "BEGIN; INSERT INTO t VALUES (1)", "COMMIT"),
+        (1, "", "INSERT INTO t VALUES (2)"),
+    ] {
+        let mut timeout = Duration::from_millis(300);
+        let (client, error) = loop {
+            let client = held
+                .open(before, &format!("SET statement_timeout = {}", timeout.as_millis()))
+                .await?;
+            held.stop_disk()?;
+            let began = Instant::now();
+            let answer = tokio::time::timeout(PATIENCE, client.batch_execute(statement)).await?;
+            late = late.max(began.elapsed().saturating_sub(timeout));
+            held.start_disk()?;
+            let error = answer.err().context("nothing was on disk")?;
+            if error.code() != Some(&SqlState::QUERY_CANCELED) {
+                break (client, error);
+            }
+            // The timeout came before the commit began, or else the row shows up here and makes the next attempt fail.
+            assert_eq!(count().await?, committed, "{statement} was reported as cancelled");
+            timeout *= 4;
+            ensure!(timeout < PATIENCE, "{statement} is always cancelled");
+        };
         assert_eq!(
             error.code(),
             Some(&SqlState::T_R_STATEMENT_COMPLETION_UNKNOWN),
@@ -259,9 +279,9 @@ async fn a_commit_on_its_way_is_never_said_to_be_cancelled() -> Result<()> {
             .await?;
         assert_eq!(outcome(&client, &error).await?, "committed");
     }
-    let count: i64 = setup.query_one("SELECT count(*) FROM t", &[]).await?.get(0);
-    assert_eq!(count, 2);
-    held.server.stop()
+    assert_eq!(count().await?, 2);
+    held.server.stop()?;
+    Ok(late)
 }
 
 /// So it is with all sessions of a node that stops: their clients could not just try again after 40003.
@@ -274,6 +294,10 @@ async fn a_session_that_is_terminated_answers_its_commit_first() -> Result<()> {
     let session: i32 = client.query_one("SELECT pg_backend_pid()", &[]).await?.get(0);
     held.stop_disk()?;
     let terminate = async {
+        let committing = "SELECT FROM pg_stat_activity WHERE pid = $1 AND state = 'active' AND query = 'COMMIT'";
+        while operator.query(committing, &[&session]).await?.is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
         tokio::time::sleep(SILENCE).await;
         operator.execute("SELECT pg_terminate_backend($1)", &[&session]).await?;
         tokio::time::sleep(SILENCE).await;

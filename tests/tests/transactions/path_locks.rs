@@ -1,14 +1,9 @@
 //! Path locks between sessions: different paths of one document do not wait, the same path does, and a cycle is broken.
 
-use std::time::Duration;
-
 use anyhow::Result;
-use tests::Server;
+use tests::{PATIENCE, Server};
 use tokio_postgres::Client;
 use tokio_postgres::error::DbError;
-
-/// Long enough for a statement that does not wait, short enough for one that does.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 async fn server_with_documents() -> Result<(tempfile::TempDir, Server)> {
     let directory = tempfile::tempdir()?;

@@ -31,7 +31,7 @@ async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, attempt: impl 
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), tried).await.expect(what)
+    tokio::time::timeout(HANG, tried).await.expect(what)
 }
 
 /// Lets two nodes join, and waits until all three have everything.

@@ -12,9 +12,6 @@ use crate::cluster::{NewSettings, NodeAddresses, NodeDescription, NodeOrder, Ove
 use crate::node::ClusterConfig;
 use crate::{Node, NodeConfig, TxnError};
 
-/// Longest time a step of a test may take.
-const PATIENCE: Duration = Duration::from_secs(60);
-
 /// Nodes of one process.
 pub(super) struct Cluster {
     pub(super) network: Arc<LocalTransport>,
@@ -85,7 +82,7 @@ impl Cluster {
 
     /// Waits until the cluster, asked of a node, is as it should be.
     pub(super) async fn wait(&self, asked: usize, what: &str, is_so: impl Fn(&Overview) -> bool) -> Overview {
-        let deadline = std::time::Instant::now() + PATIENCE;
+        let deadline = std::time::Instant::now() + super::HANG;
         loop {
             let overview = self.nodes[asked].0.cluster_overview().await.unwrap();
             if overview.is_complete && is_so(&overview) {

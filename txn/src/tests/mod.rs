@@ -30,6 +30,9 @@ use crate::{
     TransactionOptions, TxnError,
 };
 
+/// Guards against hangs; no test comes near it, even on a busy machine.
+const HANG: Duration = Duration::from_secs(180);
+
 /// A user table.
 const TABLE: u32 = 20000;
 /// A local index of it.
@@ -115,9 +118,25 @@ impl Fixture {
     }
 }
 
+/// Runs a commit up to the crash point that is set, and abandons it there.
+async fn commit_until_crash_point(node: &Node, transaction: &Transaction) {
+    let reached = async {
+        while node.inner.crash_at.lock().is_some() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        for shard in &node.inner.local_leaders() {
+            shard.settle().await;
+        }
+    };
+    tokio::select! {
+        ended = transaction.commit() => panic!("the commit passed its crash point: {:?}", ended.map(drop)),
+        () = reached => {}
+    }
+}
+
 /// The directory is free once the last task of the groups has gone.
 async fn open_when_free(directory: &std::path::Path) -> Arc<Node> {
-    for _ in 0..200 {
+    for _ in 0..HANG.as_millis() / 10 {
         match Node::open(config(directory)).await {
             Ok(node) => return node,
             Err(TxnError::Io(text)) if text.contains("in use") => tokio::time::sleep(Duration::from_millis(10)).await,

@@ -101,17 +101,31 @@ async fn money_is_neither_made_nor_lost_in_the_past() {
     }
     let ended = futures::future::try_join_all(writers.into_iter().chain(readers));
     // A commit whose participant's leader moved to the coordinator's node was waited for for ever.
-    let in_time = tokio::time::timeout(Duration::from_secs(120), ended).await;
+    let in_time = tokio::time::timeout(HANG, ended).await;
     let ended = in_time.expect("the past moves on, and no commit is forgotten, whoever leads");
     ended.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_cut_off_reads_on_at_the_last_moment_it_knows() {
+    read_while_cut_off().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_stale_reads_of_a_node_that_is_cut_off() {
+    let slowest = read_while_cut_off().await;
+    println!("stale read of a node that is cut off: {slowest:?}");
+    assert!(slowest < Duration::from_secs(1));
+}
+
+/// Reads on a follower and on a leader that are cut off. Returns the duration of the slower read.
+async fn read_while_cut_off() -> Duration {
     let cluster = Cluster::new().await;
     let bystander = cluster.bystander().await;
     put(bystander, &NAMES.map(|name| (name, 1))).await;
     let written = bystander.inner.draw().await.unwrap();
+    let mut slowest = Duration::ZERO;
     for (cut, leads) in [(3, false), (2, true)] {
         let node = &cluster.nodes[cut as usize - 1];
         drop(past_of(node, written).await);
@@ -125,7 +139,7 @@ async fn a_node_that_is_cut_off_reads_on_at_the_last_moment_it_knows() {
         let began = Instant::now();
         let transaction = past_of(node, written).await;
         assert_eq!(values(&transaction).await.len(), NAMES.len(), "leads: {leads}");
-        assert!(began.elapsed() < Duration::from_secs(1), "nobody is waited for");
+        slowest = slowest.max(began.elapsed());
         // How old it is, it knows: what was good enough a moment ago is not for ever.
         let age_max = Duration::from_millis(1500);
         loop {
@@ -141,6 +155,7 @@ async fn a_node_that_is_cut_off_reads_on_at_the_last_moment_it_knows() {
         let after = values(&past_of(node, newer).await).await;
         assert_ne!(before, after, "it has heard of the transfer");
     }
+    slowest
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

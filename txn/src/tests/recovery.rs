@@ -13,9 +13,7 @@ async fn crash_at(point: &'static str) -> Fixture {
     for name in &names {
         add(&transaction, name, 1).await.unwrap();
     }
-    let commit = async { transaction.commit().await.map(drop) };
-    let died = tokio::time::timeout(Duration::from_millis(300), commit).await;
-    assert!(died.is_err(), "the coordinator dies at {point}");
+    commit_until_crash_point(&fixture.node, &transaction).await;
     fixture.crash().await
 }
 
@@ -58,10 +56,9 @@ async fn additions_to_one_number_may_be_prepared_side_by_side() {
         for name in names {
             super::hand_over::add_to(transaction, name, 1).await.unwrap();
         }
-        let commit = async { transaction.commit().await.map(drop) };
-        assert!(tokio::time::timeout(Duration::from_millis(300), commit).await.is_err());
+        commit_until_crash_point(&fixture.node, transaction).await;
     }
-    let opened = tokio::time::timeout(Duration::from_secs(20), fixture.crash()).await;
+    let opened = tokio::time::timeout(HANG, fixture.crash()).await;
     let fixture = opened.expect("the shards are led again");
     for name in names {
         assert_eq!(fixture.value(name).await, Some(1));
@@ -80,8 +77,7 @@ async fn a_reader_waits_for_the_decision_of_what_it_would_see() {
     }
     let before = fixture.begin();
     before.begin_statement(true).await.unwrap();
-    let commit = async { transaction.commit().await.map(drop) };
-    assert!(tokio::time::timeout(Duration::from_millis(300), commit).await.is_err());
+    commit_until_crash_point(&fixture.node, &transaction).await;
     // A snapshot from before the first Prepare does not wait, a later one does: it cannot know.
     for name in ["a", "b", "c", "d", "e"] {
         assert_eq!(value_of(before.get(TABLE, &key(name)).await.unwrap()), Some(1));
@@ -109,8 +105,7 @@ async fn what_a_dead_coordinator_prepared_is_aborted_by_its_anchor() {
     for name in names {
         add(&transaction, name, 1).await.unwrap();
     }
-    let commit = async { transaction.commit().await.map(drop) };
-    assert!(tokio::time::timeout(Duration::from_millis(300), commit).await.is_err());
+    commit_until_crash_point(&fixture.node, &transaction).await;
     *fixture.node.inner.crash_at.lock() = None;
     fixture
         .node

@@ -219,7 +219,7 @@ async fn a_leader_that_hangs_is_asked_again_and_a_commit_is_not_taken_for_aborte
         assert_eq!(committed, Err(TxnError::OutcomeUnknown));
         shard.resolve(id).await.unwrap();
     };
-    let asked = tokio::time::timeout(Duration::from_secs(30), asked).await;
+    let asked = tokio::time::timeout(HANG, asked).await;
     asked.expect("answers are waited for without end");
 }
 
@@ -246,7 +246,7 @@ async fn a_decision_that_a_leader_without_a_quorum_refuses_is_brought_again() {
     node.inner.resumed.notify_one();
     tokio::time::sleep(Duration::from_millis(5)).await;
     cluster.network.heal();
-    let committed = tokio::time::timeout(Duration::from_secs(20), commit).await;
+    let committed = tokio::time::timeout(HANG, commit).await;
     let committed = committed.expect("the commit ends").unwrap();
     // Others may have elected another leader at that very moment: it knows of no mark.
     assert!(committed.is_ok() || is_serialization(&committed), "{committed:?}");
@@ -355,7 +355,7 @@ async fn locks_of_a_coordinator_that_is_gone_are_freed() {
             .local_leader(shard)
             .is_some_and(|shard| shard.transactions().contains(&id))
     };
-    for _ in 0..100 {
+    for _ in 0..HANG.as_millis() / 50 {
         if !holds() {
             break;
         }
@@ -511,7 +511,20 @@ async fn a_commit_without_writes_waits_for_a_leader_that_is_not_sure_that_it_lea
 
 /// Each leader was waited for until it was given up, one after the other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn going_back_to_a_savepoint_does_not_wait_for_leaders_that_are_out_of_reach() {
+async fn going_back_to_a_savepoint_succeeds_while_leaders_are_out_of_reach() {
+    roll_back_while_cut_off().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_rollback_to_a_savepoint_while_cut_off() {
+    let took = roll_back_while_cut_off().await;
+    println!("rollback to a savepoint while cut off: {took:?}");
+    assert!(took < Duration::from_secs(5));
+}
+
+/// Rolls back to a savepoint on a node that is cut off. Returns how long that took.
+async fn roll_back_while_cut_off() -> Duration {
     let cluster = Cluster::new().await;
     let node = cluster.bystander().await;
     put(node, &NAMES.map(|name| (name, 1))).await;
@@ -521,8 +534,10 @@ async fn going_back_to_a_savepoint_does_not_wait_for_leaders_that_are_out_of_rea
         add(&transaction, name, 1).await.unwrap();
     }
     cluster.network.isolate(3);
-    let went_back = tokio::time::timeout(Duration::from_secs(5), transaction.rollback_to(mark)).await;
+    let began = std::time::Instant::now();
+    let went_back = tokio::time::timeout(HANG, transaction.rollback_to(mark)).await;
     went_back.expect("it does not wait").unwrap();
+    began.elapsed()
 }
 
 /// Whoever reads has seen nothing yet.
@@ -562,6 +577,19 @@ async fn read_while_the_leader_dies(wait: Duration) {
 /// The node that tells the leader of the meta group about new paths leads it itself before it has an answer.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paths_are_made_known_by_a_node_that_is_elected_meanwhile() {
+    register_paths_across_an_election().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "bounds elapsed time: make bench"]
+async fn timed_registration_of_paths_across_an_election() {
+    let took = register_paths_across_an_election().await;
+    println!("registration of a path after an election: {took:?}");
+    assert!(took < Duration::from_secs(10));
+}
+
+/// Registers a path on a node that becomes the meta leader meanwhile. Returns the time from its election to the response.
+async fn register_paths_across_an_election() -> Duration {
     let cluster = Cluster::new().await;
     let node = cluster.bystander().await.clone();
     cluster.network.isolate(1);
@@ -580,9 +608,11 @@ async fn paths_are_made_known_by_a_node_that_is_elected_meanwhile() {
         let _ = meta.campaign().await;
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let told = tokio::time::timeout(Duration::from_secs(10), telling).await;
+    let elected = std::time::Instant::now();
+    let told = tokio::time::timeout(HANG, telling).await;
     told.expect("it is told in time").unwrap().unwrap();
     let path = storage::Path::new(2, [Step::Member("new".into())]);
     let known = node.begin(TransactionOptions::default()).known_paths(TABLE, 2);
     assert!(known.covers_at(&path.steps, None));
+    elected.elapsed()
 }

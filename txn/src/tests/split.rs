@@ -128,7 +128,7 @@ async fn check_all(node: &Arc<Node>) {
 
 /// Waits until a node knows so many shards, or more.
 pub(super) async fn wait_for_shards(node: &Node, count: usize) {
-    for _ in 0..1200 {
+    for _ in 0..HANG.as_millis() / 50 {
         if node.inner.placement.map().shards().len() >= count {
             return;
         }
@@ -250,8 +250,7 @@ async fn a_split_waits_for_the_decision_of_what_was_prepared() {
     for name in names() {
         change(&transaction, &name, 7).await.unwrap();
     }
-    let commit = async { transaction.commit().await.map(drop) };
-    assert!(tokio::time::timeout(Duration::from_millis(300), commit).await.is_err());
+    commit_until_crash_point(&fixture.node, &transaction).await;
     fixture.node.split_shard(3).await.unwrap();
     tokio::time::sleep(Duration::from_millis(700)).await;
     assert_eq!(fixture.node.inner.placement.map().shards().len(), 4, "it is undecided");
@@ -345,7 +344,7 @@ async fn the_rows_of_a_shard_that_was_split_go_when_nobody_reads_them_and_decisi
 
 /// Replicas that have applied the same are the same, those of the halves too.
 pub(super) async fn check_replicas(nodes: &[Arc<Node>]) {
-    for _ in 0..100 {
+    for _ in 0..HANG.as_millis() / 50 {
         let of_nodes: Vec<_> = nodes.iter().map(|node| node.digests().unwrap()).collect();
         let are_equal = of_nodes.iter().all(|digests| *digests == of_nodes[0]);
         if are_equal {

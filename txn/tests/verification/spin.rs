@@ -1,5 +1,5 @@
 //! Atomic commit as communicating processes (`docs/verification/commit.pml`), checked by SPIN: `spin -a`, a C compiler, and
-//! the checker they make. Where SPIN is not installed (`scripts/install tests` does it) this says so loudly and checks nothing.
+//! the checker they make. `scripts/install tests` installs SPIN.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,8 +8,9 @@ const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/verification/c
 
 /// What the checker says: errors and stored states. `None` without SPIN.
 fn check(definitions: &[&str], compiler: &[&str], options: &[&str]) -> Option<(u32, f64)> {
-    if Command::new("spin").arg("-V").output().is_err() {
-        eprintln!("!! SPIN IS NOT INSTALLED: THE PROMELA MODEL IS NOT CHECKED (scripts/install tests)");
+    if tests::is_missing("SPIN", Command::new("spin").arg("-V"))
+        || tests::is_missing("cc", Command::new("cc").arg("-v"))
+    {
         return None;
     }
     let folder = tempfile::tempdir().expect("a folder");

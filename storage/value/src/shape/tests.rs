@@ -265,7 +265,7 @@ fn a_damaged_record_is_an_error() {
 #[test]
 #[ignore = "a measurement"]
 fn cost_of_a_large_document() {
-    let Ok(file) = std::env::var("DOCUMENT") else { return };
+    let file = std::env::var("DOCUMENT").expect("DOCUMENT names a JSON file");
     let text = std::fs::read_to_string(file).unwrap();
     let timed = |what: &str, work: &mut dyn FnMut()| {
         let start = std::time::Instant::now();

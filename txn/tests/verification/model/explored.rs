@@ -1,8 +1,7 @@
 //! What is explored: without reductions where that is small, and with them where a crash, a change of a leader, loss and
 //! repetition come together. `docs/verification.md` has the figures.
 //!
-//! `CAMBIUM_MODEL_STEPS` allows for a long run (`make soak`): so many steps at most in each exploration, and a tenth of
-//! them at random.
+//! The long forms (`make soak`) take at most `CAMBIUM_MODEL_STEPS` steps in each exploration, and a tenth of that at random.
 
 use super::properties::*;
 use super::rules::Rule;
@@ -13,9 +12,9 @@ use super::search::{explore, find, walk};
 /// machine's memory and time.
 const STEPS_MAX: usize = 600_000;
 
-/// How many steps a long run may have, if this is one.
-fn long_run() -> Option<usize> {
-    std::env::var("CAMBIUM_MODEL_STEPS").ok()?.parse().ok()
+/// How many steps an exploration of a long form may have.
+fn long_steps() -> usize {
+    tests::amount("CAMBIUM_MODEL_STEPS", 20_000_000)
 }
 
 const NONE: Faults = Faults::NONE;
@@ -103,13 +102,13 @@ fn everything_that_may_go_wrong() {
     let seen = [ALL_COMMIT, SOMEBODY_ABORTS, OUTLIVES_COORDINATOR, OUTLIVES_LEADER];
     let scenario = scenario::transfers().with(EVERYTHING).reduced(Reductions::All);
     explore("transfers, everything", scenario, &seen, STEPS_MAX);
-    if let Some(steps) = long_run() {
-        everything_else(steps);
-    }
 }
 
 /// All scenarios, with fewer reductions too; more faults; and with two transactions every fault there is.
-fn everything_else(steps: usize) {
+#[test]
+#[ignore = "long: make soak"]
+fn long_exploration_of_all_scenarios() {
+    let steps = long_steps();
     for (name, scenario) in scenario::all() {
         let reduce = |reductions| {
             let name = format!("{name}, everything, {reductions:?} reductions");
@@ -128,19 +127,38 @@ fn everything_else(steps: usize) {
 /// At random and without reductions.
 #[test]
 fn walks_with_every_fault() {
+    walk_with_every_fault(tests::SEED, 5_000);
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_walks_with_every_fault() {
+    walk_with_every_fault(tests::fresh_seed(), long_steps() / 10);
+}
+
+fn walk_with_every_fault(seed: u64, steps: usize) {
     let faults = Faults {
         losses: 1,
         duplicates: 1,
         ..EVERY_FAULT
     };
-    let steps = long_run().map_or(5_000, |steps| steps / 10);
-    walk("one of each", scenario::one_of_each().with(faults), 1, steps);
+    walk("one of each", scenario::one_of_each().with(faults), seed, steps);
 }
 
 /// Each rule switched off, while everything else may go wrong too. Two transactions are enough to show what it keeps out; a
 /// long run takes all.
 #[test]
 fn each_rule_is_missed() {
+    miss_each_rule(None);
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_search_without_each_rule() {
+    miss_each_rule(Some(long_steps()));
+}
+
+fn miss_each_rule(long_steps: Option<usize>) {
     for (rule, faults, two, property) in [
         (Rule::Epoch, EVERYTHING, [0, 2], NO_LOST_UPDATE),
         (Rule::Order, A_PROPOSAL_IS_LOST, [0, 1], NO_LOST_UPDATE),
@@ -155,7 +173,7 @@ fn each_rule_is_missed() {
         (Rule::AskAgain, EVERYTHING, [0, 2], EVERYTHING_ENDS),
     ] {
         let scenario = scenario::one_of_each().with(faults).without(rule);
-        let (scenario, limit) = match long_run() {
+        let (scenario, limit) = match long_steps {
             None => (scenario.only(&two), STEPS_MAX),
             Some(steps) => (scenario, steps),
         };

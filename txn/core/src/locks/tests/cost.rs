@@ -1,7 +1,7 @@
-//! What a lock costs: memory (docs/performance.md allows 200 bytes for a held path lock), and time, by hand.
+//! What a lock costs: memory (docs/performance.md allows 200 bytes for a held path lock), and time (`make bench`).
 
 use std::cell::Cell;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use storage::{Numeric, Path, Step};
@@ -96,10 +96,22 @@ fn a_held_path_lock_takes_less_than_200_bytes() {
     }
 }
 
+#[test]
+fn increments_are_traded_for_a_table_lock() {
+    escalate_increments(1_000);
+}
+
 /// The shard does nothing else meanwhile: if that takes a second, others lead it.
 #[test]
-fn increments_are_traded_for_a_table_lock_in_less_time_than_they_took() {
-    let rows = 60_000;
+#[ignore = "bounds elapsed time: make bench"]
+fn timed_escalation_of_increments() {
+    let (taken, traded) = escalate_increments(60_000);
+    println!("60,000 increment locks: taken in {taken:?}, escalated in {traded:?}");
+    assert!(traded < taken);
+}
+
+/// Locks increments until they escalate. Returns the time of all locks but the last, and that of the last.
+fn escalate_increments(rows: u32) -> (Duration, Duration) {
     let mut table = table();
     table.config.table_rows_max = rows - 1;
     let start = Instant::now();
@@ -110,11 +122,12 @@ fn increments_are_traded_for_a_table_lock_in_less_time_than_they_took() {
     lock(&mut table, 1, &increment(rows.into()));
     let traded = start.elapsed() - taken;
     assert_eq!(table.hold_count(), 1, "the table's");
-    assert!(traded < taken, "{traded:?} for what took {taken:?}");
+    (taken, traded)
 }
 
 #[test]
-fn whoever_has_added_much_locks_other_rows_as_fast_as_before() {
+#[ignore = "bounds elapsed time: make bench"]
+fn timed_row_locks_beside_many_increments() {
     let mut table = table();
     let start = Instant::now();
     for row in 0..4_000 {
@@ -126,7 +139,8 @@ fn whoever_has_added_much_locks_other_rows_as_fast_as_before() {
         lock(&mut table, 1, &[LockRequest::new(name, Mode::Exclusive)]);
     }
     let beside = start.elapsed() - taken;
-    assert!(beside < 10 * taken, "{beside:?} beside what took {taken:?}");
+    println!("4,000 increment locks: {taken:?}; 4,000 row locks beside them: {beside:?}");
+    assert!(beside < 10 * taken);
 }
 
 /// A look is a read of the row.
