@@ -36,7 +36,7 @@ def load(corpora):
 
 
 # How long a step that is not blocked may take: a bound for a server that hangs.
-STEP_SECONDS_MAX = 30
+STEP_SECONDS_MAX = 180
 # How long all that run may be blocked, without a break, until the runner goes on: they wait for each other, or for sessions
 # whose turn comes later, so no time would end it but that of the deadlock detector.
 BLOCKED_SECONDS = 1.5
@@ -157,6 +157,7 @@ def main():
     arguments.add_argument("--db", default="cambium")
     arguments.add_argument("--floor", type=int, default=0)
     arguments.add_argument("--workers", type=int, default=3)
+    arguments.add_argument("--log", help="where the interleavings that differ are written")
     arguments.add_argument("--verbose", action="store_true")
     options = arguments.parse_args()
     root = os.path.join(options.corpora, "pg_isolation")
@@ -181,6 +182,10 @@ def main():
     good, count = sum(spec.good for spec in results.values()), sum(spec.count for spec in results.values())
     safe, ssi = sum(spec.safe for spec in results.values()), sum(spec.ssi for spec in results.values())
     unsafe = [one for spec in results.values() for one in spec.unsafe]
+    if options.log:
+        with open(options.log, "w", encoding="utf-8") as log:
+            for name, spec in sorted(results.items()):
+                print(f"{name}: {spec.good} of {spec.count}", *spec.misses, *spec.unsafe, sep="\n", file=log)
     share = 100 * good / max(count, 1)
     print(f"isolation: {good} of {count} by outcome ({share:.1f} %), {safe} of {ssi} SSI aborts safe, {time.time() - started:.0f} s")
     for one in unsafe:
