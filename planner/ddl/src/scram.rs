@@ -32,17 +32,7 @@ pub fn verifier(password: &str) -> String {
 
 /// `Hi` of RFC 5802: PBKDF2 with HMAC-SHA-256 and one block.
 fn salted_password(password: &[u8], salt: &[u8], iterations: u32) -> [u8; 32] {
-    let mut first = salt.to_vec();
-    first.extend_from_slice(&1u32.to_be_bytes());
-    let mut block = hmac(password, &first);
-    let mut result = block;
-    for _ in 1..iterations {
-        block = hmac(password, &block);
-        for (out, byte) in result.iter_mut().zip(block) {
-            *out ^= byte;
-        }
-    }
-    result
+    pbkdf2::pbkdf2_hmac_array::<Sha256, 32>(password, salt, iterations)
 }
 
 fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {

@@ -32,7 +32,6 @@ mod expr;
 mod from;
 mod group;
 mod join;
-pub mod levenshtein;
 mod lock;
 mod meaning;
 mod modify;

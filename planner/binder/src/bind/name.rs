@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use sqlparser::ast::Ident;
+use strsim::levenshtein;
 
 use crate::bound::{Expr, ExprKind};
 use crate::types::{self, oid};
@@ -10,7 +11,6 @@ use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
 use super::context::Context;
-use super::levenshtein::distance;
 use super::scope::Item;
 
 /// Largest distance of a name that is offered instead.
@@ -314,50 +314,27 @@ impl Binder<'_> {
         }
     }
 
-    /// PostgreSQL's search for the columns most like a name (searchRangeTableForCol).
+    /// The one or two columns that the fewest edits make of a name, those of its table counted in. Three are no help.
     fn closest_columns(&self, table: Option<&str>, column: &str) -> Closest {
-        let mut best = FUZZY_DISTANCE_MAX + 1;
-        let mut first: Option<(Arc<str>, Arc<str>)> = None;
-        let mut second: Option<(Arc<str>, Arc<str>)> = None;
-        for scope in self.scopes[self.scope_floor..].iter().rev() {
-            for item in scope.items.iter().filter(|item| !item.is_join) {
-                let Some(alias) = &item.name else { continue };
-                let penalty = table.map_or(0, |table| distance(table, alias).min(FUZZY_DISTANCE_MAX + 1));
-                for candidate in &item.columns {
-                    if &*candidate.name == column && penalty == 0 {
-                        return Closest::Hidden(alias.clone());
-                    }
-                    if penalty > best {
-                        continue;
-                    }
-                    let edits = distance(&candidate.name, column);
-                    if edits > column.len() / 2 {
-                        continue;
-                    }
-                    let edits = edits + penalty;
-                    let found = (alias.clone(), candidate.name.clone());
-                    if edits < best {
-                        best = edits;
-                        first = Some(found);
-                        second = None;
-                    } else if edits == best {
-                        if second.is_some() {
-                            first = None;
-                            second = None;
-                            best = best.saturating_sub(1);
-                        } else if first.is_some() {
-                            second = Some(found);
-                        } else if best <= FUZZY_DISTANCE_MAX {
-                            first = Some(found);
-                        }
-                    }
+        let mut near = Vec::new();
+        let scopes = self.scopes[self.scope_floor..].iter().rev();
+        for item in scopes.flat_map(|scope| &scope.items).filter(|item| !item.is_join) {
+            let Some(alias) = &item.name else { continue };
+            let table_edits = table.map_or(0, |table| levenshtein(table, alias));
+            for candidate in &item.columns {
+                let column_edits = levenshtein(&candidate.name, column);
+                if column_edits <= column.len() / 2 && table_edits + column_edits <= FUZZY_DISTANCE_MAX {
+                    near.push((table_edits + column_edits, (alias.clone(), candidate.name.clone())));
                 }
             }
         }
-        match (first, second) {
-            (None, _) => Closest::Nothing,
-            (Some((table, column)), None) => Closest::One(table, column),
-            (Some(a), Some(b)) => Closest::Two(a, b),
+        let fewest = near.iter().map(|(edits, _)| *edits).min();
+        near.retain(|(edits, _)| Some(*edits) == fewest);
+        match near.as_slice() {
+            [(0, (table, _)), ..] => Closest::Hidden(table.clone()),
+            [(_, (table, column))] => Closest::One(table.clone(), column.clone()),
+            [(_, first), (_, second)] => Closest::Two(first.clone(), second.clone()),
+            _ => Closest::Nothing,
         }
     }
 

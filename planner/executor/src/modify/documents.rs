@@ -9,7 +9,6 @@ use txn::Transaction;
 use super::program::TableProgram;
 use super::violation::name_table;
 use super::writer::Writer;
-use crate::bind::levenshtein::distance;
 use crate::catalog::Relation;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState};
@@ -129,7 +128,9 @@ fn nearest(shape: &Shape, path: &[ShapeStep]) -> Option<Vec<ShapeStep>> {
     let parent = above.iter().try_fold(shape.root(), |node, step| node.child(step))?;
     let near = |(known, _): &(usize, &str)| *known <= EDITS_MAX && 2 * known <= name.chars().count().max(2);
     let siblings = parent.named_members().filter(|(_, node)| node.is_seen());
-    let by_distance = siblings.map(|(known, _)| (distance(known, name), known)).filter(near);
+    let by_distance = siblings
+        .map(|(known, _)| (strsim::levenshtein(known, name), known))
+        .filter(near);
     if let Some((_, known)) = by_distance.min() {
         let mut meant = above.to_vec();
         meant.push(ShapeStep::Member(known.into()));

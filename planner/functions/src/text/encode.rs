@@ -1,5 +1,7 @@
 //! Encodings of bytes as text (hex, base64, escape), digests, and conversion between character encodings.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
 
 use crate::types::bytes::{decode_escape, decode_hex, write_hex};
@@ -45,71 +47,43 @@ pub fn decode(text: &str, format: &str) -> SqlResult<Vec<u8>> {
     }
 }
 
-const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/// The bytes of a full line of base64, which has 76 characters as in MIME.
+const BASE64_LINE_BYTES: usize = 57;
 
-/// Base64 in lines of 76 characters, as MIME has it.
 fn encode_base64(bytes: &[u8], out: &mut String) {
-    let mut column = 0;
-    for group in bytes.chunks(3) {
-        if column == 76 {
+    for line in bytes.chunks(BASE64_LINE_BYTES) {
+        STANDARD.encode_string(line, out);
+        if line.len() == BASE64_LINE_BYTES {
             out.push('\n');
-            column = 0;
         }
-        let value = group.iter().fold(0u32, |value, &byte| value << 8 | u32::from(byte)) << (8 * (3 - group.len()));
-        for index in 0..4 {
-            if index <= group.len() {
-                out.push(char::from(BASE64[(value >> (18 - 6 * index) & 63) as usize]));
-            } else {
-                out.push('=');
-            }
-        }
-        column += 4;
     }
 }
 
+/// Decodes base64 with any line breaks. The first padded group fixes the number of bytes in all groups behind it.
 fn decode_base64(text: &str) -> SqlResult<Vec<u8>> {
-    let mut out = Vec::with_capacity(text.len() / 4 * 3);
-    let (mut value, mut position, mut end) = (0u32, 0, 0);
-    for c in text.chars() {
-        if matches!(c, ' ' | '\t' | '\n' | '\r') {
-            continue;
-        }
-        let digit = if c == '=' {
-            // The first padding character says how many bytes the last group has.
-            if end == 0 {
-                end = match position {
-                    2 => 1,
-                    3 => 2,
-                    _ => return Err(invalid("unexpected \"=\" while decoding base64 sequence")),
-                };
-            }
-            0
-        } else {
-            let digit = u8::try_from(c)
-                .ok()
-                .and_then(|byte| BASE64.iter().position(|&known| known == byte));
-            match digit {
-                Some(digit) if end == 0 => digit as u32,
-                _ => {
-                    return Err(invalid(format!(
-                        "invalid symbol \"{c}\" found while decoding base64 sequence"
-                    )));
-                }
-            }
-        };
-        value = value << 6 | digit;
-        position += 1;
-        if position == 4 {
-            let bytes = value.to_be_bytes();
-            out.extend(&bytes[1..if end == 0 { 4 } else { 1 + end }]);
-            (value, position) = (0, 0);
-        }
+    let symbols = text.replace([' ', '\t', '\n', '\r'], "");
+    let foreign = symbols
+        .char_indices()
+        .find(|&(_, c)| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
+    let padding = symbols[..foreign.map_or(symbols.len(), |(at, _)| at)].find('=');
+    if padding.is_some_and(|at| at % 4 < 2) {
+        return Err(invalid("unexpected \"=\" while decoding base64 sequence"));
     }
-    if position != 0 {
-        return Err(invalid("invalid base64 end sequence")
-            .hint("Input data is missing padding, is truncated, or is otherwise corrupted."));
+    if let Some((_, c)) = foreign {
+        return Err(invalid(format!(
+            "invalid symbol \"{c}\" found while decoding base64 sequence"
+        )));
     }
-    Ok(out)
+    // With zeros for padding, only a missing symbol can make this fail.
+    let mut bytes = STANDARD.decode(symbols.replace('=', "A")).map_err(|_| {
+        invalid("invalid base64 end sequence")
+            .hint("Input data is missing padding, is truncated, or is otherwise corrupted.")
+    })?;
+    if let Some(at) = padding {
+        let padded = bytes.split_off(at / 4 * 3);
+        bytes.extend(padded.chunks(3).flat_map(|group| &group[..at % 4 - 1]));
+    }
+    Ok(bytes)
 }
 
 /// `md5`
