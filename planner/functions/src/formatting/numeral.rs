@@ -1,4 +1,4 @@
-//! Roman numerals.
+//! Roman numerals and the suffixes of ordinal numbers.
 
 const PARTS: [(i32, &str); 13] = [
     (1000, "M"),
@@ -29,4 +29,15 @@ pub fn roman(number: i64) -> String {
         }
     }
     out
+}
+
+/// The English ordinal suffix of a number written in digits.
+pub fn ordinal_suffix(digits: &str) -> &'static str {
+    match digits.as_bytes() {
+        [.., b'1', _] => "th",
+        [.., b'1'] => "st",
+        [.., b'2'] => "nd",
+        [.., b'3'] => "rd",
+        _ => "th",
+    }
 }
