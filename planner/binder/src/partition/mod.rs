@@ -19,6 +19,7 @@
 
 pub mod bounds;
 pub mod hash;
+mod lookup3;
 pub mod mapping;
 pub mod routing;
 pub mod text;
