@@ -4,9 +4,8 @@ use std::cmp::Ordering;
 
 use storage::{Datum, Jsonb};
 
-use super::evaluate::{Evaluator, Fault, Found, Outcome};
+use super::evaluate::{Evaluator, Fault};
 use super::item::Item;
-use super::syntax::Step;
 use crate::json::encode;
 use crate::types::calendar;
 use crate::types::datetime::timestamp_to_moment;
@@ -16,28 +15,21 @@ const MICROS_PER_SECOND: i64 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 const INVALID_ARGUMENT: SqlState = SqlState::INVALID_ARGUMENT_FOR_JSON_DATETIME;
 
-impl<'a> Evaluator<'a> {
-    pub(super) fn datetime(
-        &mut self,
-        template: Option<&str>,
-        rest: &[Step],
-        item: &Item<'a>,
-        found: Found<'_, 'a>,
-    ) -> Outcome {
-        let Some(text) = item.as_str() else {
-            let message = "jsonpath item method .datetime() can only be applied to a string";
-            return Err(Fault::soft(INVALID_ARGUMENT, message));
-        };
-        let (value, west) = match template {
-            Some(template) => super::template::parse(template, text)?,
-            None => recognize(text).ok_or_else(|| {
-                let message = format!("datetime format is not recognized: \"{text}\"");
-                let hint = "Use a datetime template argument to specify the input data format.";
-                Fault::Soft(SqlError::new(INVALID_ARGUMENT, message).hint(hint))
-            })?,
-        };
-        self.next(rest, Item::DateTime(value, west), found)
-    }
+/// The date or time that a string stands for.
+pub(super) fn parse<'a>(template: Option<&str>, item: &Item<'_>) -> Result<Item<'a>, Fault> {
+    let Some(text) = item.as_str() else {
+        let message = "jsonpath item method .datetime() can only be applied to a string";
+        return Err(Fault::soft(INVALID_ARGUMENT, message));
+    };
+    let (value, west) = match template {
+        Some(template) => super::template::parse(template, text)?,
+        None => recognize(text).ok_or_else(|| {
+            let message = format!("datetime format is not recognized: \"{text}\"");
+            let hint = "Use a datetime template argument to specify the input data format.";
+            Fault::Soft(SqlError::new(INVALID_ARGUMENT, message).hint(hint))
+        })?,
+    };
+    Ok(Item::DateTime(value, west))
 }
 
 /// What `.type()` says.

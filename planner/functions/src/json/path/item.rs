@@ -1,5 +1,7 @@
 //! Item: a value on its way through a path.
 
+use std::rc::Rc;
+
 use storage::jsonb::JsonKind;
 use storage::{Datum, JsonRef, Jsonb, Numeric};
 
@@ -11,6 +13,36 @@ pub(super) enum Item<'a> {
     Number(Numeric),
     /// A date or time; a timestamptz remembers the zone it was written in (seconds west of UTC).
     DateTime(Datum, i32),
+}
+
+/// An item with the object that it is a part of.
+#[derive(Clone)]
+pub(super) struct Value<'a> {
+    pub(super) item: Item<'a>,
+    pub(super) origin: Origin<'a>,
+}
+
+/// An outermost object. `keyvalue()` identifies an object by its origin and its position there.
+#[derive(Clone)]
+pub(super) enum Origin<'a> {
+    Document,
+    Variables,
+    /// A pair that `keyvalue()` made, and its number.
+    Pair(Rc<(Item<'a>, i64)>),
+}
+
+impl<'a> Value<'a> {
+    /// A computed scalar, whose origin nothing asks for.
+    pub(super) fn computed(item: Item<'a>) -> Self {
+        let origin = Origin::Document;
+        Self { item, origin }
+    }
+
+    /// An item that was found inside this value.
+    pub(super) fn part(&self, item: Item<'a>) -> Self {
+        let origin = self.origin.clone();
+        Self { item, origin }
+    }
 }
 
 /// An [`Item`]'s type.

@@ -2,13 +2,15 @@
 //!
 //! ```text
 //!   text ─lexer─► tokens ─parser─► syntax ─print─► canonical text
-//!                                    └─evaluate─► items (predicate: conditions, method: .size(), .keyvalue(), …)
+//!                                    └─evaluate─► items (cursor, accessor; predicate: conditions, method: .size(), .keyvalue(), …)
 //! ```
 //! A jsonpath value is held as the text it was written as, and printed canonically (PostgreSQL's canonical text cannot always
 //! be read back); trees are kept per thread, so that a path is parsed once and not per row.
 //! Parser, printer and evaluator are our own because PostgreSQL's texts, SQLSTATEs and unwrapping rules are the contract:
 //! the crate sql-json-path evaluates over its own document types and has other errors.
 
+mod accessor;
+mod cursor;
 mod datetime;
 mod evaluate;
 mod item;
@@ -139,10 +141,10 @@ impl<'a> Call<'a> {
 
     /// What the path finds; with `silent`, what it found before an error.
     fn query(&self, context: &CallContext<'_>) -> SqlResult<Vec<Jsonb>> {
-        let mut evaluator = self.evaluator(context);
+        let evaluator = self.evaluator(context);
         let mut found = Vec::new();
         match evaluator.query(&self.path, &mut found) {
-            Ok(_) => {}
+            Ok(()) => {}
             Err(Fault::Soft(_)) if self.silent => {}
             Err(Fault::Soft(error) | Fault::Hard(error)) => return Err(error),
         }

@@ -5,134 +5,74 @@ use std::cmp::Ordering;
 use storage::jsonb::JsonKind;
 
 use super::datetime;
-use super::evaluate::{Evaluator, Fault};
+use super::evaluate::{Fault, Scope};
 use super::item::{Item, Kind};
+use super::regex::Pattern;
 use super::syntax::{Comparison, Condition, Expr};
 
 /// An outcome; `None` is unknown.
 type Truth = Result<Option<bool>, Fault>;
 
-impl<'a> Evaluator<'a> {
-    pub(super) fn truth(&mut self, condition: &Condition, item: &Item<'a>) -> Truth {
-        match condition {
-            Condition::And(..) | Condition::Or(..) => self.connective(condition, item),
-            Condition::Not(inner) => Ok(self.condition(inner, item)?.map(|truth| !truth)),
-            Condition::IsUnknown(inner) => Ok(Some(self.condition(inner, item)?.is_none())),
-            Condition::Exists(expr) => self.exists_value(expr, item),
-            Condition::Compare(comparison, left, right) => {
-                let Some(left) = forgive(self.unwrapped(left, item))? else {
-                    return Ok(None);
-                };
-                let Some(right) = forgive(self.unwrapped(right, item))? else {
-                    return Ok(None);
-                };
-                self.any_pair(&left, &right, |evaluator, a, b| evaluator.compare(*comparison, a, b))
-            }
-            Condition::StartsWith(whole, prefix) => {
-                let Some(wholes) = forgive(self.unwrapped(whole, item))? else {
-                    return Ok(None);
-                };
-                let mut prefixes = Vec::new();
-                if forgive(self.expr(prefix, item, Some(&mut prefixes)))?.is_none() {
-                    return Ok(None);
-                }
-                self.any_pair(&wholes, &prefixes, |_, whole, prefix| {
-                    Ok(whole
-                        .as_str()
-                        .zip(prefix.as_str())
-                        .map(|(whole, prefix)| whole.starts_with(prefix)))
-                })
-            }
-            Condition::LikeRegex(whole, pattern) => {
-                let Some(wholes) = forgive(self.unwrapped(whole, item))? else {
-                    return Ok(None);
-                };
-                let once = [Item::bool(None)];
-                self.any_pair(&wholes, &once, |_, whole, _| {
-                    whole
-                        .as_str()
-                        .map(|text| pattern.is_match(text))
-                        .transpose()
-                        .map_err(Fault::Hard)
-                })
-            }
+impl<'s, 'a> Scope<'s, 'a> {
+    /// The outcome of a condition. A soft error in its operands makes it unknown.
+    pub(super) fn truth(self, condition: &'s Condition) -> Truth {
+        let scope = self.deeper()?;
+        let truth = match condition {
+            Condition::And(..) => scope.connective(condition, false),
+            Condition::Or(..) => scope.connective(condition, true),
+            Condition::Not(inner) => scope.truth(inner).map(|truth| truth.map(|truth| !truth)),
+            Condition::IsUnknown(inner) => scope.truth(inner).map(|truth| Some(truth.is_none())),
+            Condition::Exists(expr) => scope.exists(expr).map(Some),
+            Condition::Compare(comparison, left, right) => scope.comparison(*comparison, left, right),
+            Condition::StartsWith(whole, prefix) => scope.starts_with(whole, prefix),
+            Condition::LikeRegex(whole, pattern) => scope.like_regex(whole, pattern),
+        };
+        match truth {
+            Err(Fault::Soft(_)) => Ok(None),
+            other => other,
         }
     }
 
-    /// AND and OR. Chains nest on the left, so that side is followed in a loop.
-    fn connective(&mut self, condition: &Condition, item: &Item<'a>) -> Truth {
-        let is_and = matches!(condition, Condition::And(..));
-        let mut rights = Vec::new();
-        let mut leftmost = condition;
-        loop {
-            match leftmost {
-                Condition::And(left, right) if is_and => {
-                    rights.push(&**right);
-                    leftmost = left;
-                }
-                Condition::Or(left, right) if !is_and => {
-                    rights.push(&**right);
-                    leftmost = left;
-                }
-                _ => break,
-            }
+    /// AND, which is decided by false, or OR, by true. Chains nest on the left, so that side is followed in a loop.
+    fn connective(self, mut chain: &'s Condition, decisive: bool) -> Truth {
+        let mut operands = Vec::new();
+        while let (Condition::And(left, right), false) | (Condition::Or(left, right), true) = (chain, decisive) {
+            operands.push(&**right);
+            chain = left;
         }
-        let mut truth = self.condition(leftmost, item)?;
-        for right in rights.into_iter().rev() {
-            if truth == Some(!is_and) {
-                return Ok(truth);
-            }
-            let second = self.condition(right, item)?;
-            if second != Some(is_and) {
-                truth = match (truth, second) {
-                    (_, Some(decided)) => Some(decided),
-                    (_, None) => None,
-                };
-            }
-        }
-        Ok(truth)
+        operands.push(chain);
+        let outcomes = operands.into_iter().rev().map(|operand| self.truth(operand));
+        combine(outcomes, Some(!decisive), Some(decisive))
     }
 
-    fn exists_value(&mut self, expr: &Expr, item: &Item<'a>) -> Truth {
-        if self.lax {
-            return forgive(self.expr(expr, item, None));
-        }
-        let mut values = Vec::new();
-        let outcome = forgive(self.expr(expr, item, Some(&mut values)))?;
-        Ok(outcome.map(|_| !values.is_empty()))
+    fn comparison(self, comparison: Comparison, left: &'s Expr, right: &'s Expr) -> Truth {
+        let (lefts, rights) = (self.operand(left)?, self.operand(right)?);
+        self.any(product(&lefts, &rights).map(|(left, right)| self.compare(comparison, left, right)))
     }
 
-    /// Whether a predicate holds for some pair. Lax mode stops at the first that does; strict mode looks at all, and an
-    /// unknown among them makes the whole unknown.
-    fn any_pair(
-        &mut self,
-        lefts: &[Item<'a>],
-        rights: &[Item<'a>],
-        predicate: impl Fn(&mut Self, &Item<'a>, &Item<'a>) -> Truth,
-    ) -> Truth {
-        let (mut holds, mut unknown) = (false, false);
-        for left in lefts {
-            for right in rights {
-                match predicate(self, left, right)? {
-                    None if !self.lax => return Ok(None),
-                    None => unknown = true,
-                    Some(true) if self.lax => return Ok(Some(true)),
-                    Some(truth) => holds |= truth,
-                }
-            }
-        }
-        Ok(if holds {
-            Some(true)
-        } else if unknown {
-            None
-        } else {
-            Some(false)
-        })
+    fn starts_with(self, whole: &'s Expr, prefix: &'s Expr) -> Truth {
+        let (wholes, prefixes) = (self.operand(whole)?, self.items(prefix, false)?);
+        let texts = product(&wholes, &prefixes).map(|(whole, prefix)| whole.as_str().zip(prefix.as_str()));
+        self.any(texts.map(|texts| Ok(texts.map(|(whole, prefix)| whole.starts_with(prefix)))))
     }
 
-    fn compare(&mut self, comparison: Comparison, left: &Item<'a>, right: &Item<'a>) -> Truth {
+    fn like_regex(self, whole: &'s Expr, pattern: &Pattern) -> Truth {
+        let matches = |item: &Item<'a>| item.as_str().map(|text| pattern.is_match(text)).transpose();
+        self.any(
+            self.operand(whole)?
+                .iter()
+                .map(|item| matches(item).map_err(Fault::Hard)),
+        )
+    }
+
+    /// Whether a predicate holds for some value. In lax mode a true outcome outweighs an unknown one, in strict mode not.
+    fn any(self, outcomes: impl Iterator<Item = Truth>) -> Truth {
+        combine(outcomes, Some(false), self.evaluator.lax.then_some(true))
+    }
+
+    fn compare(self, comparison: Comparison, left: &Item<'a>, right: &Item<'a>) -> Truth {
         let order = match (left.kind(), right.kind()) {
-            (Kind::DateTime, Kind::DateTime) => match datetime::compare(self, left, right)? {
+            (Kind::DateTime, Kind::DateTime) => match datetime::compare(self.evaluator, left, right)? {
                 Some(order) => order,
                 None => return Ok(None),
             },
@@ -163,11 +103,21 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-/// Inside a predicate a soft error is unknown.
-fn forgive<T>(result: Result<T, Fault>) -> Result<Option<T>, Fault> {
-    match result {
-        Ok(value) => Ok(Some(value)),
-        Err(Fault::Soft(_)) => Ok(None),
-        Err(hard) => Err(hard),
+/// Combines outcomes: `decisive` as soon as it occurs, else the third truth value if that occurs, else `neutral`.
+fn combine(outcomes: impl Iterator<Item = Truth>, neutral: Option<bool>, decisive: Option<bool>) -> Truth {
+    let mut result = neutral;
+    for outcome in outcomes {
+        match outcome? {
+            outcome if outcome == decisive => return Ok(decisive),
+            outcome if outcome != neutral => result = outcome,
+            _ => {}
+        }
     }
+    Ok(result)
+}
+
+fn product<'t, T>(lefts: &'t [T], rights: &'t [T]) -> impl Iterator<Item = (&'t T, &'t T)> {
+    lefts
+        .iter()
+        .flat_map(move |left| rights.iter().map(move |right| (left, right)))
 }

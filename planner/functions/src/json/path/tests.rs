@@ -41,3 +41,20 @@ fn deep_paths_are_refused_and_do_not_overflow_the_stack() {
     let long = vec!["@.a == 1"; 900].join(" || ");
     assert!(super::canonical(&format!("$ ? ({long})")).is_ok());
 }
+
+/// Sums in parentheses nest deeper than the parser's limits on either alone.
+#[test]
+fn deep_operands_do_not_overflow_the_stack() {
+    let sum = |levels: usize| {
+        let text = "(".repeat(levels) + "1" + &("+1".repeat(79) + ")").repeat(levels);
+        let path = super::parser::parse(&text).unwrap();
+        let (document, session) = (storage::Jsonb::null(), crate::types::session::FixedSession::default());
+        let mut found = Vec::new();
+        match super::Evaluator::new(&path, document.view(), None, false, &session).query(&path, &mut found) {
+            Ok(()) => found[0].as_number().unwrap().to_string(),
+            Err(super::Fault::Soft(error) | super::Fault::Hard(error)) => error.code().0.to_string(),
+        }
+    };
+    assert_eq!(sum(14), "1107");
+    assert_eq!(sum(19), "54001");
+}
