@@ -1,4 +1,6 @@
-//! Inline: calls of functions whose body is one expression become that expression (inline_function, in clauses.c).
+//! Inline: calls of functions whose body is one expression become that expression.
+//!
+//! Inlining keeps the promises of volatility and strictness (PostgreSQL manual, section 38.7, and CREATE FUNCTION).
 
 use crate::SqlResult;
 use crate::bind::{Binder, give};

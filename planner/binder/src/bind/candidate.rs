@@ -1,9 +1,13 @@
-//! Candidates: which function or operator of a name a call means (func_select_candidate, in parse_func.c).
+//! Candidates: which function or operator of a name a call means.
+//!
+//! The rules are those of the PostgreSQL manual, sections 10.2 and 10.3, under "Look for the best match". Each is a score, and
+//! only the candidates with the highest score go on to the next.
 
-use crate::functions::CastContext;
+use std::collections::BTreeSet;
+
 use crate::types::{self, oid};
 
-use super::coerce::{can_coerce, can_coerce_all};
+use super::coerce::can_coerce_all;
 
 /// A function or operator that could be meant, with the argument types it would be called with.
 #[derive(Clone)]
@@ -21,118 +25,83 @@ pub(super) enum NoChoice {
     Ambiguous,
 }
 
+/// The category of string types.
+const STRING: u8 = b'S';
+
 /// Chooses the candidate whose arguments the inputs fit best without being exactly of its types.
 pub(super) fn choose<T: Clone>(inputs: &[u32], candidates: &[Candidate<T>]) -> Result<Candidate<T>, NoChoice> {
-    let fitting: Vec<&Candidate<T>> = candidates
+    let mut left: Vec<&Candidate<T>> = candidates
         .iter()
         .filter(|candidate| can_coerce_all(inputs, &candidate.args))
         .collect();
-    match fitting.as_slice() {
+    keep_best(&mut left, |args| known_matches(inputs, args, |input, arg| input == arg));
+    keep_best(&mut left, |args| {
+        known_matches(inputs, args, |input, arg| {
+            input == arg || types::is_preferred(arg) && types::category(arg) == types::category(input)
+        })
+    });
+    let unknown = (0..inputs.len()).filter(|&at| inputs[at] == oid::UNKNOWN);
+    let guesses: Option<Vec<Guess>> = unknown.map(|at| Guess::new(at, &left)).collect();
+    if let Some(guesses) = guesses {
+        keep_best(&mut left, |args| guesses.iter().all(|guess| guess.admits(args)));
+    }
+    if let Some(assumed) = all_of_the_known_type(inputs) {
+        keep_best(&mut left, |args| can_coerce_all(&assumed, args));
+    }
+    match left.as_slice() {
         [] => Err(NoChoice::Missing),
         [one] => Ok((*one).clone()),
-        _ => select(inputs, fitting).cloned().ok_or(NoChoice::Ambiguous),
+        _ => Err(NoChoice::Ambiguous),
     }
 }
 
-/// Keeps the candidates with the most matches by `matches`.
-fn best<'a, T>(
-    inputs: &[u32],
-    candidates: Vec<&'a Candidate<T>>,
-    matches: impl Fn(u32, u32) -> bool,
-) -> Vec<&'a Candidate<T>> {
-    let count = |candidate: &Candidate<T>| {
-        let pairs = inputs.iter().zip(&candidate.args);
-        pairs
-            .filter(|&(&input, &arg)| input != oid::UNKNOWN && matches(input, arg))
-            .count()
-    };
-    let most = candidates.iter().map(|candidate| count(candidate)).max().unwrap_or(0);
-    candidates
-        .into_iter()
-        .filter(|candidate| count(candidate) == most)
-        .collect()
+/// Keeps the candidates whose arguments have the highest score.
+fn keep_best<T, S: Ord>(candidates: &mut Vec<&Candidate<T>>, score: impl Fn(&[u32]) -> S) {
+    if candidates.len() > 1 {
+        let best = candidates.iter().map(|candidate| score(&candidate.args)).max();
+        candidates.retain(|candidate| Some(score(&candidate.args)) == best);
+    }
 }
 
-fn select<'a, T>(inputs: &[u32], candidates: Vec<&'a Candidate<T>>) -> Option<&'a Candidate<T>> {
-    let candidates = best(inputs, candidates, |input, arg| input == arg);
-    if let [one] = candidates.as_slice() {
-        return Some(one);
-    }
-    let preferred = |input: u32, arg: u32| {
-        input == arg || (types::category(arg) == types::category(input) && types::is_preferred(arg))
-    };
-    let candidates = best(inputs, candidates, preferred);
-    if let [one] = candidates.as_slice() {
-        return Some(one);
-    }
-    let unknowns = inputs.iter().filter(|&&input| input == oid::UNKNOWN).count();
-    if unknowns == 0 {
-        return None;
-    }
-    let candidates = by_unknown_categories(inputs, candidates);
-    if let [one] = candidates.as_slice() {
-        return Some(one);
-    }
-    by_single_known_type(inputs, unknowns, candidates)
+/// The number of inputs of known type that match their argument.
+fn known_matches(inputs: &[u32], args: &[u32], matches: impl Fn(u32, u32) -> bool) -> usize {
+    let pairs = inputs.iter().zip(args);
+    pairs
+        .filter(|&(&input, &arg)| input != oid::UNKNOWN && matches(input, arg))
+        .count()
 }
 
-/// Decides by the type category that the candidates accept where the input is unknown: string if any does, otherwise the one
-/// they all have; and within it by the preferred type.
-fn by_unknown_categories<'a, T>(inputs: &[u32], candidates: Vec<&'a Candidate<T>>) -> Vec<&'a Candidate<T>> {
-    let mut slots: Vec<Option<(u8, bool)>> = vec![None; inputs.len()];
-    for (i, _) in inputs.iter().enumerate().filter(|&(_, &input)| input == oid::UNKNOWN) {
-        let mut slot: Option<(u8, bool)> = None;
-        let mut conflict = false;
-        for candidate in &candidates {
-            let (category, preferred) = (
-                types::category(candidate.args[i]),
-                types::is_preferred(candidate.args[i]),
-            );
-            match &mut slot {
-                None => slot = Some((category, preferred)),
-                Some((known, has_preferred)) if *known == category => *has_preferred |= preferred,
-                Some(_) if category == b'S' => slot = Some((category, preferred)),
-                Some(_) => conflict = true,
-            }
-        }
-        if conflict && slot.is_none_or(|(category, _)| category != b'S') {
-            return candidates;
-        }
-        slots[i] = slot;
-    }
-    let keep = |candidate: &&Candidate<T>| {
-        slots.iter().zip(&candidate.args).all(|(slot, &arg)| match slot {
-            None => true,
-            Some((category, has_preferred)) => {
-                types::category(arg) == *category && (!has_preferred || types::is_preferred(arg))
-            }
+/// The kind of type that an input of unknown type is taken for.
+struct Guess {
+    position: usize,
+    category: u8,
+    /// Whether some candidate takes the category's preferred type there, so that all must.
+    is_preferred: bool,
+}
+
+impl Guess {
+    /// The string category if any candidate takes it, else the category that all take; `None` if they differ.
+    fn new<T>(position: usize, candidates: &[&Candidate<T>]) -> Option<Guess> {
+        let mut taken = candidates.iter().map(|candidate| candidate.args[position]);
+        let categories: BTreeSet<u8> = taken.clone().map(types::category).collect();
+        let only = categories.first().filter(|_| categories.len() == 1);
+        let category = *categories.get(&STRING).or(only)?;
+        Some(Guess {
+            position,
+            category,
+            is_preferred: taken.any(|ty| types::category(ty) == category && types::is_preferred(ty)),
         })
-    };
-    let kept: Vec<&Candidate<T>> = candidates.iter().copied().filter(keep).collect();
-    if kept.is_empty() { candidates } else { kept }
+    }
+
+    fn admits(&self, args: &[u32]) -> bool {
+        let ty = args[self.position];
+        types::category(ty) == self.category && (types::is_preferred(ty) || !self.is_preferred)
+    }
 }
 
-/// If all known inputs have one type, tries it for the unknown ones.
-fn by_single_known_type<'a, T>(
-    inputs: &[u32],
-    unknowns: usize,
-    candidates: Vec<&'a Candidate<T>>,
-) -> Option<&'a Candidate<T>> {
-    if unknowns >= inputs.len() {
-        return None;
-    }
-    let mut known = inputs.iter().copied().filter(|&input| input != oid::UNKNOWN);
+/// The inputs with the unknown ones taken for the type of the others, if those have just one.
+fn all_of_the_known_type(inputs: &[u32]) -> Option<Vec<u32>> {
+    let mut known = inputs.iter().filter(|&&input| input != oid::UNKNOWN);
     let first = known.next()?;
-    if known.any(|other| other != first) {
-        return None;
-    }
-    let mut fitting = candidates.into_iter().filter(|candidate| {
-        candidate
-            .args
-            .iter()
-            .all(|&arg| can_coerce(first, arg, CastContext::Implicit))
-            && can_coerce_all(&vec![first; inputs.len()], &candidate.args)
-    });
-    let one = fitting.next()?;
-    fitting.next().is_none().then_some(one)
+    known.all(|other| other == first).then(|| vec![*first; inputs.len()])
 }

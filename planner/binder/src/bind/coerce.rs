@@ -1,4 +1,4 @@
-//! Coerce: conversions between types, chosen as PostgreSQL chooses them (parse_coerce.c).
+//! Coerce: conversions between types, by the rules of the PostgreSQL manual (chapter 10, and CREATE CAST).
 
 use storage::Datum;
 

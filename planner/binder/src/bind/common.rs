@@ -1,4 +1,6 @@
 //! Common types: the one type that the branches of CASE, the arms of UNION, the items of IN and the like come to.
+//!
+//! The rules are those of the PostgreSQL manual, section 10.5.
 
 use crate::bound::Expr;
 use crate::functions::CastContext;
@@ -11,7 +13,7 @@ use super::coerce::can_coerce;
 impl Binder<'_> {
     /// The common type of some types; `what` is the construct (`CASE`, `UNION`), positions are the expressions'.
     pub(super) fn common_type(&self, inputs: &[(Type, Option<u32>)], what: &str) -> SqlResult<Type> {
-        match self.find_common_type(inputs) {
+        match find_common_type(inputs) {
             Ok(ty) => Ok(ty),
             Err((first, second, position)) => {
                 let (first, second) = (self.type_name(first), self.type_name(second));
@@ -22,37 +24,6 @@ impl Binder<'_> {
                 .at(position))
             }
         }
-    }
-
-    /// As [`Self::common_type`]; the types that do not match if there is none.
-    pub(super) fn find_common_type(&self, inputs: &[(Type, Option<u32>)]) -> Result<Type, (Type, Type, Option<u32>)> {
-        let mut known = inputs.iter().filter(|(ty, _)| ty.oid != oid::UNKNOWN);
-        let Some(&(mut best, _)) = known.next() else {
-            return Ok(Type::TEXT);
-        };
-        for &(ty, position) in known {
-            if ty.oid == best.oid {
-                if ty.modifier != best.modifier {
-                    best.modifier = -1;
-                }
-                continue;
-            }
-            if types::category(ty.oid) != types::category(best.oid) {
-                return Err((Type::new(best.oid), Type::new(ty.oid), position));
-            }
-            if !types::is_preferred(best.oid)
-                && can_coerce(best.oid, ty.oid, CastContext::Implicit)
-                && !can_coerce(ty.oid, best.oid, CastContext::Implicit)
-            {
-                best = Type::new(ty.oid);
-            } else {
-                best.modifier = -1;
-            }
-        }
-        if inputs.iter().any(|(ty, _)| ty.oid != best.oid) && best.oid != oid::RECORD {
-            best.modifier = -1;
-        }
-        Ok(best)
     }
 
     /// Converts expressions to their common type.
@@ -79,4 +50,35 @@ impl Binder<'_> {
         )
         .at(position))
     }
+}
+
+/// The common type of some types; the two that do not match if there is none.
+pub(super) fn find_common_type(inputs: &[(Type, Option<u32>)]) -> Result<Type, (Type, Type, Option<u32>)> {
+    let mut known = inputs.iter().filter(|(ty, _)| ty.oid != oid::UNKNOWN);
+    let Some(&(mut best, _)) = known.next() else {
+        return Ok(Type::TEXT);
+    };
+    for &(ty, position) in known {
+        if ty.oid == best.oid {
+            if ty.modifier != best.modifier {
+                best.modifier = -1;
+            }
+            continue;
+        }
+        if types::category(ty.oid) != types::category(best.oid) {
+            return Err((Type::new(best.oid), Type::new(ty.oid), position));
+        }
+        if !types::is_preferred(best.oid)
+            && can_coerce(best.oid, ty.oid, CastContext::Implicit)
+            && !can_coerce(ty.oid, best.oid, CastContext::Implicit)
+        {
+            best = Type::new(ty.oid);
+        } else {
+            best.modifier = -1;
+        }
+    }
+    if inputs.iter().any(|(ty, _)| ty.oid != best.oid) && best.oid != oid::RECORD {
+        best.modifier = -1;
+    }
+    Ok(best)
 }

@@ -1,25 +1,52 @@
-//! Polymorphic: what anyelement, anyarray and anycompatible mean at a call site (parse_coerce.c).
+//! Polymorphic: what anyelement, anyarray and anycompatible mean at a call site (PostgreSQL manual, section 38.2.5).
+//!
+//! A polymorphic type is a shape over one of two type variables: `anyarray` is "array of T", `anycompatible` is "C". Each
+//! argument of known type proposes a value for its variable. The proposals for T must be equal; C is their common type.
 
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
-use super::coerce::can_coerce;
+use super::coerce::{can_coerce, is_row};
+use super::common::find_common_type;
 use crate::functions::CastContext;
+
+/// A type variable of a signature.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Variable {
+    /// That of `anyelement`.
+    Same,
+    /// That of `anycompatible`.
+    Common,
+}
+
+/// How a declared type relates to its variable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shape {
+    Itself,
+    NonArray,
+    Enum,
+    ArrayOf,
+    RangeOf,
+}
+
+fn pattern(declared: u32) -> Option<(Variable, Shape)> {
+    Some(match declared {
+        oid::ANYELEMENT => (Variable::Same, Shape::Itself),
+        oid::ANYNONARRAY => (Variable::Same, Shape::NonArray),
+        oid::ANYENUM => (Variable::Same, Shape::Enum),
+        oid::ANYARRAY => (Variable::Same, Shape::ArrayOf),
+        oid::ANYRANGE => (Variable::Same, Shape::RangeOf),
+        oid::ANYCOMPATIBLE => (Variable::Common, Shape::Itself),
+        oid::ANYCOMPATIBLENONARRAY => (Variable::Common, Shape::NonArray),
+        oid::ANYCOMPATIBLEARRAY => (Variable::Common, Shape::ArrayOf),
+        _ => return None,
+    })
+}
 
 /// Whether a declared type is polymorphic.
 pub(super) fn is_polymorphic(type_oid: u32) -> bool {
-    matches!(
-        type_oid,
-        oid::ANYELEMENT
-            | oid::ANYARRAY
-            | oid::ANYNONARRAY
-            | oid::ANYENUM
-            | oid::ANYRANGE
-            | oid::ANYCOMPATIBLE
-            | oid::ANYCOMPATIBLEARRAY
-            | oid::ANYCOMPATIBLENONARRAY
-    )
+    pattern(type_oid).is_some()
 }
 
 /// The element type an array-like type gives polymorphism: `int2vector` and `oidvector` count.
@@ -27,86 +54,65 @@ fn element(type_oid: u32) -> Option<u32> {
     match type_oid {
         oid::INT2VECTOR => Some(oid::INT2),
         oid::OIDVECTOR => Some(oid::OID),
-        // pg_stats and the like; also rows' arrays.
         oid::ANYARRAY => None,
         other => types::element_of(other),
     }
 }
 
-/// Picks the common type of anycompatible arguments; `None` if there is none.
-fn common(types: &[u32]) -> Option<u32> {
-    let mut best: Option<u32> = None;
-    for &ty in types.iter().filter(|&&ty| ty != oid::UNKNOWN) {
-        let Some(current) = best else {
-            best = Some(ty);
+/// The values of the variables at one call; `None` where no argument tells.
+#[derive(Default)]
+struct Solution {
+    same: Option<u32>,
+    /// The type given for `anyarray`, which its element does not determine: `int2vector` is not `int2[]`.
+    same_array: Option<u32>,
+    common: Option<u32>,
+}
+
+/// Solves for the variables; `None` if the arguments do not fit the signature.
+fn solve(actual: &[u32], declared: &[u32]) -> Option<Solution> {
+    let agree = |slot: &mut Option<u32>, ty: u32| (*slot.get_or_insert(ty) == ty).then_some(());
+    let mut solution = Solution::default();
+    let mut proposals = Vec::new();
+    for (&actual, &declared) in actual.iter().zip(declared) {
+        let Some((variable, shape)) = pattern(declared) else {
             continue;
         };
-        if ty == current {
-            continue;
-        }
-        if types::category(ty) != types::category(current) {
-            return None;
-        }
-        if !types::is_preferred(current)
-            && can_coerce(current, ty, CastContext::Implicit)
-            && !can_coerce(ty, current, CastContext::Implicit)
-        {
-            best = Some(ty);
+        let proposal = match shape {
+            // There are no range types.
+            Shape::RangeOf => return None,
+            _ if actual == oid::UNKNOWN => continue,
+            Shape::ArrayOf if variable == Variable::Same => {
+                agree(&mut solution.same_array, actual)?;
+                // A column of type anyarray, as in pg_stats, says nothing about its elements.
+                if actual == oid::ANYARRAY {
+                    continue;
+                }
+                element(actual)?
+            }
+            Shape::ArrayOf => element(actual)?,
+            Shape::NonArray if element(actual).is_some() => return None,
+            Shape::Enum if !types::user::is_enum(actual) => return None,
+            Shape::Itself | Shape::NonArray | Shape::Enum => actual,
+        };
+        match variable {
+            Variable::Same => agree(&mut solution.same, proposal)?,
+            Variable::Common => proposals.push((Type::new(proposal), None)),
         }
     }
-    let best = best?;
-    let fits = types.iter().all(|&ty| can_coerce(ty, best, CastContext::Implicit));
-    fits.then_some(best)
+    if declared.contains(&oid::ANYNONARRAY) && solution.same.and_then(element).is_some() {
+        return None;
+    }
+    if !proposals.is_empty() {
+        let common = find_common_type(&proposals).ok()?.oid;
+        let converts = |(ty, _): &(Type, _)| can_coerce(ty.oid, common, CastContext::Implicit);
+        solution.common = Some(proposals.iter().all(converts).then_some(common)?);
+    }
+    Some(solution)
 }
 
 /// Whether actual argument types fit polymorphic declarations together.
 pub(super) fn is_consistent(actual: &[u32], declared: &[u32]) -> bool {
-    let mut element_type: Option<u32> = None;
-    let mut array_type: Option<u32> = None;
-    let mut compatible = Vec::new();
-    let mut non_array = false;
-    for (&actual, &declared) in actual.iter().zip(declared) {
-        match declared {
-            oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM => {
-                non_array |= declared == oid::ANYNONARRAY;
-                if declared == oid::ANYENUM && actual != oid::UNKNOWN && !types::user::is_enum(actual) {
-                    return false;
-                }
-                if actual != oid::UNKNOWN && *element_type.get_or_insert(actual) != actual {
-                    return false;
-                }
-            }
-            oid::ANYARRAY if actual != oid::UNKNOWN && *array_type.get_or_insert(actual) != actual => {
-                return false;
-            }
-            oid::ANYRANGE => return false,
-            oid::ANYCOMPATIBLE | oid::ANYCOMPATIBLENONARRAY => {
-                if declared == oid::ANYCOMPATIBLENONARRAY && element(actual).is_some() {
-                    return false;
-                }
-                if actual != oid::UNKNOWN {
-                    compatible.push(actual);
-                }
-            }
-            oid::ANYCOMPATIBLEARRAY if actual != oid::UNKNOWN => match element(actual) {
-                Some(element) => compatible.push(element),
-                None => return false,
-            },
-            _ => {}
-        }
-    }
-    if let Some(array) = array_type {
-        let Some(found) = element(array) else {
-            return array == oid::ANYARRAY;
-        };
-        if *element_type.get_or_insert(found) != found {
-            return false;
-        }
-    }
-    if non_array && element_type.is_some_and(|ty| element(ty).is_some()) {
-        return false;
-    }
-    compatible.is_empty() || common(&compatible).is_some()
+    solve(actual, declared).is_some()
 }
 
 impl Binder<'_> {
@@ -117,120 +123,40 @@ impl Binder<'_> {
         declared: &[u32],
         returns: u32,
     ) -> SqlResult<(Vec<u32>, u32)> {
-        if !is_polymorphic(returns) && !declared.iter().any(|&ty| is_polymorphic(ty)) {
-            return Ok((declared.to_vec(), returns));
-        }
-        let mut element_type: Option<u32> = None;
-        let mut array_type: Option<u32> = None;
-        let mut compatible = Vec::new();
-        let mut has_compatible = false;
-        for (&actual, &declared) in actual.iter().zip(declared) {
-            let actual = actual.oid;
-            match declared {
-                oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM if actual != oid::UNKNOWN => {
-                    let known = *element_type.get_or_insert(actual);
-                    self.check_alike("anyelement", known, actual)?;
-                }
-                oid::ANYARRAY if actual != oid::UNKNOWN => {
-                    let known = *array_type.get_or_insert(actual);
-                    self.check_alike("anyarray", known, actual)?;
-                }
-                oid::ANYCOMPATIBLE | oid::ANYCOMPATIBLENONARRAY => {
-                    has_compatible = true;
-                    compatible.push(actual);
-                }
-                oid::ANYCOMPATIBLEARRAY => {
-                    has_compatible = true;
-                    compatible.push(element(actual).unwrap_or(oid::UNKNOWN));
-                }
-                _ => {}
-            }
-        }
-        if let Some(array) = array_type {
-            match element(array) {
-                Some(found) => {
-                    let known = *element_type.get_or_insert(found);
-                    if known != found {
-                        return Err(mismatch(
-                            "argument declared anyarray is not consistent with argument declared anyelement",
-                        )
-                        .detail(format!(
-                            "{} versus {}",
-                            self.type_name(Type::new(array)),
-                            self.type_name(Type::new(known))
-                        )));
-                    }
-                }
-                None if array == oid::ANYARRAY => {}
-                None => {
-                    return Err(mismatch(format!(
-                        "argument declared anyarray is not an array but type {}",
-                        self.type_name(Type::new(array))
-                    )));
-                }
-            }
-        }
-        let generic = |ty: u32| matches!(ty, oid::ANYELEMENT | oid::ANYARRAY | oid::ANYNONARRAY | oid::ANYENUM);
-        if element_type.is_none()
-            && array_type.is_none()
-            && (generic(returns) || declared.iter().any(|&ty| generic(ty)))
-        {
-            return Err(mismatch(
-                "could not determine polymorphic type because input has type unknown",
-            ));
-        }
-        let compatible_type = if has_compatible {
-            Some(common(&compatible).unwrap_or(oid::TEXT))
-        } else {
-            None
-        };
-        let array_of = |element: u32| {
-            types::array_of(element)
-                .or_else(|| super::coerce::is_row(element).then_some(oid::RECORD_ARRAY))
-                .ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::UNDEFINED_OBJECT,
-                        format!(
-                            "could not find array type for data type {}",
-                            self.type_name(Type::new(element))
-                        ),
-                    )
-                })
-        };
-        let resolve = |ty: u32| -> SqlResult<u32> {
-            Ok(match ty {
-                oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM => element_type.unwrap_or(oid::TEXT),
-                oid::ANYARRAY => match (array_type, element_type) {
-                    (Some(array), _) => array,
-                    (None, Some(element)) => array_of(element)?,
-                    (None, None) => oid::TEXT_ARRAY,
-                },
-                oid::ANYCOMPATIBLE | oid::ANYCOMPATIBLENONARRAY => compatible_type.unwrap_or(oid::TEXT),
-                oid::ANYCOMPATIBLEARRAY => array_of(compatible_type.unwrap_or(oid::TEXT))?,
-                other => other,
-            })
-        };
-        let resolved = declared
-            .iter()
-            .map(|&ty| resolve(ty))
-            .collect::<SqlResult<Vec<u32>>>()?;
-        Ok((resolved, resolve(returns)?))
+        let actual: Vec<u32> = actual.iter().map(|ty| ty.oid).collect();
+        // The chosen candidate has a solution, unless it matched arguments that are themselves of polymorphic type.
+        let solution = solve(&actual, declared).unwrap_or_else(|| Solution {
+            same: actual.iter().copied().find(|&ty| is_polymorphic(ty)),
+            ..Solution::default()
+        });
+        let substitute = |&ty: &u32| self.instantiate(ty, &solution);
+        let args = declared.iter().map(substitute).collect::<SqlResult<_>>()?;
+        Ok((args, substitute(&returns)?))
     }
 
-    fn check_alike(&self, declared: &str, first: u32, second: u32) -> SqlResult<()> {
-        if first == second {
-            return Ok(());
+    fn instantiate(&self, declared: u32, solution: &Solution) -> SqlResult<u32> {
+        let Some((variable, shape)) = pattern(declared) else {
+            return Ok(declared);
+        };
+        let value = match (variable, solution.same, solution.same_array) {
+            (Variable::Common, ..) => solution.common.unwrap_or(oid::TEXT),
+            (Variable::Same, _, Some(array)) if shape == Shape::ArrayOf => return Ok(array),
+            (Variable::Same, None, None) => {
+                return Err(SqlError::new(
+                    SqlState::DATATYPE_MISMATCH,
+                    "could not determine polymorphic type because input has type unknown",
+                ));
+            }
+            (Variable::Same, same, _) => same.unwrap_or(oid::TEXT),
+        };
+        if shape != Shape::ArrayOf {
+            return Ok(value);
         }
-        Err(
-            mismatch(format!("arguments declared \"{declared}\" are not all alike")).detail(format!(
-                "{} versus {}",
-                self.type_name(Type::new(first)),
-                self.type_name(Type::new(second))
-            )),
-        )
+        let array = types::array_of(value).or_else(|| is_row(value).then_some(oid::RECORD_ARRAY));
+        array.ok_or_else(|| {
+            let name = self.type_name(Type::new(value));
+            let message = format!("could not find array type for data type {name}");
+            SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+        })
     }
-}
-
-fn mismatch(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::DATATYPE_MISMATCH, message)
 }

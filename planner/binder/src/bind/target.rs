@@ -1,4 +1,4 @@
-//! Select list: stars expanded, names given as PostgreSQL gives them (FigureColname).
+//! Select list: stars expanded, names given as PostgreSQL gives them (its manual, "SELECT List" under SELECT).
 
 use sqlparser::ast as sql;
 

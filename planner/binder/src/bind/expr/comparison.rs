@@ -71,7 +71,9 @@ impl Binder<'_> {
         if constants.len() > 1 {
             let mut inputs = vec![(bound_left.ty, bound_left.position)];
             inputs.extend(constants.iter().map(|item| (item.ty, item.position)));
-            let common = self.find_common_type(&inputs).ok().map(|ty| Type::new(ty.oid));
+            let common = crate::bind::common::find_common_type(&inputs)
+                .ok()
+                .map(|ty| Type::new(ty.oid));
             if let Some(common) = common.filter(|ty| ty.oid != oid::RECORD)
                 && let Some(array_type) = types::array_of(common.oid)
             {

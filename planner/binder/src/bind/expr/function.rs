@@ -1,4 +1,4 @@
-//! Function resolution: which function a name and argument types mean (func_get_detail, in parse_func.c).
+//! Function resolution: which function a name and argument types mean (PostgreSQL manual, section 10.3).
 
 use std::borrow::Cow;
 

@@ -207,7 +207,7 @@ impl Binder<'_> {
         })
     }
 
-    /// The operator a name means for operand types (`oper` in parse_oper.c).
+    /// The operator a name means for operand types (PostgreSQL manual, section 10.2).
     pub(in crate::bind) fn choose_operator(&self, name: &str, left: u32, right: u32) -> SqlResult<OperatorChoice> {
         let operators = functions::operators(name);
         let binary = operators.iter().copied().filter(|operator| operator.left != 0);
