@@ -1,4 +1,4 @@
-//! Lines: cuts COPY data into lines by PostgreSQL's rules, however it arrives.
+//! Lines: cuts COPY data into lines however it arrives (PostgreSQL manual, "File Formats" under COPY).
 
 use bytes::{Bytes, BytesMut};
 use planner::{SqlError, SqlResult};
@@ -22,14 +22,35 @@ pub struct Quoting {
     pub escape: u8,
 }
 
+/// Where a byte of CSV stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Unquoted,
+    Quoted,
+    /// In quotes, right behind the escape character.
+    Escaped,
+}
+
+impl Quoting {
+    /// The place behind a byte. Where the quote is its own escape, a doubled one closes and opens again.
+    fn after(self, place: Place, byte: u8) -> Place {
+        match place {
+            Place::Unquoted if byte == self.quote => Place::Quoted,
+            Place::Quoted if byte == self.quote => Place::Unquoted,
+            Place::Quoted if byte == self.escape => Place::Escaped,
+            Place::Escaped => Place::Quoted,
+            Place::Unquoted | Place::Quoted => place,
+        }
+    }
+}
+
 /// Cuts lines off a stream of bytes.
 pub struct Lines {
     input: BytesMut,
     /// Bytes of the unfinished line already looked at.
     scanned: usize,
     quoting: Option<Quoting>,
-    in_quote: bool,
-    last_was_escape: bool,
+    place: Place,
     line_end: Option<LineEnd>,
     is_ended: bool,
 }
@@ -41,8 +62,7 @@ impl Lines {
             input: BytesMut::new(),
             scanned: 0,
             quoting,
-            in_quote: false,
-            last_was_escape: false,
+            place: Place::Unquoted,
             line_end: None,
             is_ended: false,
         }
@@ -74,18 +94,8 @@ impl Lines {
                     continue;
                 }
                 Some(quoting) => {
-                    // A doubled quote closes and opens again, which needs no escape.
-                    let escape = Some(quoting.escape).filter(|escape| *escape != quoting.quote);
-                    if self.in_quote && Some(byte) == escape {
-                        self.last_was_escape = !self.last_was_escape;
-                    }
-                    if byte == quoting.quote && !self.last_was_escape {
-                        self.in_quote = !self.in_quote;
-                    }
-                    if Some(byte) != escape {
-                        self.last_was_escape = false;
-                    }
-                    if self.in_quote {
+                    self.place = quoting.after(self.place, byte);
+                    if self.place != Place::Unquoted {
                         self.scanned += 1;
                         continue;
                     }
@@ -103,7 +113,7 @@ impl Lines {
         if !is_last || self.input.is_empty() {
             return Ok(None);
         }
-        if self.in_quote {
+        if self.place != Place::Unquoted {
             return Err(bad_format("unterminated CSV quoted field"));
         }
         self.cut(0)
@@ -150,7 +160,6 @@ impl Lines {
         let line = self.input.split_to(self.scanned).freeze();
         let _ = self.input.split_to(end_size);
         self.scanned = 0;
-        self.last_was_escape = false;
         if &line[..] == b"\\." {
             self.is_ended = true;
             self.input.clear();

@@ -142,7 +142,7 @@ impl Ddl<'_> {
         Ok(relation)
     }
 
-    /// PostgreSQL's ChooseRelationName: `name1_name2_label`, cut to fit, with a number if it is taken.
+    /// The name of an implicit object: `name1_name2_label`, cut to fit, with a number if it is taken.
     pub(super) fn choose_name(&self, schema: u32, first: &str, second: &str, label: &str, taken: &[String]) -> String {
         for pass in 0u32.. {
             let label = if pass == 0 {
@@ -159,18 +159,15 @@ impl Ddl<'_> {
     }
 }
 
-/// PostgreSQL's makeObjectName: shortens the longer of the two names until the whole fits 63 bytes.
+/// `first_second_label` in at most 63 bytes; the label is never cut.
 pub(super) fn make_object_name(first: &str, second: &str, label: &str) -> String {
     let overhead = label.len() + 1 + if second.is_empty() { 0 } else { 1 };
     let available = NAME_BYTES_MAX.saturating_sub(overhead);
-    let (mut first_bytes, mut second_bytes) = (first.len(), second.len());
-    while first_bytes + second_bytes > available {
-        if first_bytes > second_bytes {
-            first_bytes -= 1
-        } else {
-            second_bytes -= 1
-        }
-    }
+    // Each name has half of the room, and what the other leaves of its half.
+    let second_bytes = second
+        .len()
+        .min(available.saturating_sub(first.len()).max(available / 2));
+    let first_bytes = first.len().min(available - second_bytes);
     let (mut first, mut second) = (first.to_string(), second.to_string());
     truncate_name(&mut first, first_bytes);
     truncate_name(&mut second, second_bytes);

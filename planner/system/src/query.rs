@@ -11,7 +11,8 @@
 //! The clauses come from the query as it is stored, their expressions from what they were bound to. Where an expression has a
 //! query inside, or a window function, it is shown as it is stored.
 //!
-//! Source: ruleutils.c, whose way of counting indentation this follows.
+//! Every query block has a left margin, and each of its lines a fixed distance from that. A block inside another has a margin
+//! further right. `tests/psql/views.out` records the layout.
 
 use std::fmt::Write as _;
 
@@ -28,10 +29,10 @@ use crate::parse::marker::Marker;
 use planner_binder::deparse::bound::Deparser;
 use planner_binder::deparse::names::Names;
 
-/// Indentation of a query inside of another, and of what hangs below a clause.
-const STEP: i32 = 8;
+/// Indentation of a query inside of another.
+const STEP: usize = 8;
 /// Indentation of joins and of the entries of a select list.
-const HANGING: i32 = 4;
+const HANGING: usize = 4;
 
 /// The query of a view; as it is stored if it does not bind any more.
 pub fn of_view(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is_pretty: bool) -> Option<String> {
@@ -49,7 +50,7 @@ pub fn of_view(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is
         session,
         shown: &shown,
         deparser,
-        indent: 0,
+        margin: 0,
         out: String::new(),
     };
     let columns: Vec<&str> = view.live_columns().map(|(_, column)| column.name.as_str()).collect();
@@ -82,28 +83,35 @@ struct Printer<'a> {
     session: &'a dyn SessionView,
     shown: &'a ShownQuery,
     deparser: Deparser<'a>,
-    indent: i32,
+    margin: usize,
     out: String,
 }
 
 impl Printer<'_> {
-    /// Begins a line with a word (`appendContextKeyword`).
-    fn line(&mut self, word: &str, before: i32, after: i32, plus: i32) {
-        self.indent += before;
-        let kept = self.out.trim_end_matches(' ').len();
-        self.out.truncate(kept);
-        let depth = (self.indent.max(0) + plus) as usize;
-        let _ = write!(self.out, "\n{:depth$}{word}", "");
-        self.indent = (self.indent + after).max(0);
+    /// Begins a line with a word, some columns right of the margin.
+    fn line(&mut self, word: &str, columns: usize) {
+        self.out.truncate(self.out.trim_end_matches(' ').len());
+        self.out.push('\n');
+        self.out.push_str(&" ".repeat(self.margin + columns));
+        self.out.push_str(word);
     }
 
-    fn clause(&mut self, word: &str, plus: i32) {
-        self.line(word, -STEP, STEP, plus);
+    /// Prints a block inside the current one.
+    fn nested(&mut self, print: impl FnOnce(&mut Self)) {
+        self.margin += STEP;
+        print(self);
+        self.margin -= STEP;
+    }
+
+    /// Prints a block in parentheses, on lines of its own.
+    fn enclosed(&mut self, print: impl FnOnce(&mut Self)) {
+        self.out.push('(');
+        self.line("", STEP);
+        self.nested(print);
     }
 
     /// A query; `columns` are the names that a view gives its columns.
     fn query(&mut self, query: &sql::Query, columns: Option<&[&str]>) {
-        let indent = self.indent;
         if let Some(with) = &query.with {
             self.with(with);
         }
@@ -121,7 +129,7 @@ impl Printer<'_> {
             ..
         }) = &query.order_by
         {
-            self.clause(" ORDER BY ", 1);
+            self.line(" ORDER BY ", 1);
             for (at, key) in keys.iter().enumerate() {
                 self.out.push_str(if at > 0 { ", " } else { "" });
                 match &key.expr {
@@ -145,11 +153,11 @@ impl Printer<'_> {
         }
         if let Some(sql::LimitClause::LimitOffset { limit, offset, .. }) = &query.limit_clause {
             if let Some(offset) = offset {
-                self.clause(" OFFSET ", 0);
+                self.line(" OFFSET ", 0);
                 let _ = write!(self.out, "{}", offset.value);
             }
             if let Some(limit) = limit {
-                self.clause(" LIMIT ", 0);
+                self.line(" LIMIT ", 0);
                 let _ = write!(self.out, "{limit}");
             }
         }
@@ -157,20 +165,18 @@ impl Printer<'_> {
             let quantity = fetch.quantity.as_ref().map_or("1".to_owned(), ToString::to_string);
             match fetch.with_ties {
                 true => {
-                    self.clause(" FETCH FIRST ", 0);
+                    self.line(" FETCH FIRST ", 0);
                     let _ = write!(self.out, "({quantity}) ROWS WITH TIES");
                 }
                 false => {
-                    self.clause(" LIMIT ", 0);
+                    self.line(" LIMIT ", 0);
                     self.out.push_str(&quantity);
                 }
             }
         }
-        self.indent = indent;
     }
 
     fn with(&mut self, with: &sql::With) {
-        self.indent += STEP;
         self.out
             .push_str(if with.recursive { " WITH RECURSIVE " } else { " WITH " });
         for (at, cte) in with.cte_tables.iter().enumerate() {
@@ -181,16 +187,14 @@ impl Printer<'_> {
             self.out.push_str(&quote_ident(&cte.alias.name.value));
             self.columns(&cte.alias);
             self.out.push_str(match cte.materialized {
-                None => " AS (",
-                Some(sql::CteAsMaterialized::Materialized) => " AS MATERIALIZED (",
-                Some(sql::CteAsMaterialized::NotMaterialized) => " AS NOT MATERIALIZED (",
+                None => " AS ",
+                Some(sql::CteAsMaterialized::Materialized) => " AS MATERIALIZED ",
+                Some(sql::CteAsMaterialized::NotMaterialized) => " AS NOT MATERIALIZED ",
             });
-            self.line("", 0, 0, 0);
-            self.query(&cte.query, None);
-            self.line("", 0, 0, 0);
-            self.out.push(')');
+            self.enclosed(|printer| printer.query(&cte.query, None));
+            self.line(")", STEP);
         }
-        self.line("", -STEP, 0, 0);
+        self.line("", 0);
     }
 
     /// SEARCH or CYCLE, if an item of WITH stands for it.
@@ -227,7 +231,6 @@ impl Printer<'_> {
         match body {
             sql::SetExpr::Select(select) => self.select(select, columns),
             sql::SetExpr::Values(values) => {
-                self.indent += STEP;
                 self.out.push_str(" VALUES ");
                 for (at, row) in values.rows.iter().enumerate() {
                     self.out.push_str(if at > 0 { ", (" } else { "(" });
@@ -253,38 +256,28 @@ impl Printer<'_> {
                 set_quantifier,
                 right,
             } => {
-                let indent = self.indent;
                 let is_nested = |side: &sql::SetExpr| matches!(side, sql::SetExpr::SetOperation { .. });
                 let is_same = matches!(&**left, sql::SetExpr::SetOperation { op: inner, set_quantifier: quantifier, .. }
                     if inner == op && quantifier == set_quantifier);
-                let opens = is_nested(left) && !is_same;
-                if opens {
-                    self.out.push('(');
-                    self.line("", STEP, 0, 0);
-                }
-                self.body(left, columns);
-                self.indent = indent + if opens { STEP } else { 0 };
-                match opens {
-                    true => self.line(") ", -STEP, 0, 0),
-                    false => self.line("", 0, 0, 0),
+                if is_nested(left) && !is_same {
+                    self.enclosed(|printer| printer.body(left, columns));
+                    self.line(") ", 0);
+                } else {
+                    self.body(left, columns);
+                    self.line("", 0);
                 }
                 let all = match set_quantifier {
                     sql::SetQuantifier::All => "ALL ",
                     _ => "",
                 };
                 let _ = write!(self.out, "{op} {all}");
-                let opens = is_nested(right);
-                if opens {
-                    self.out.push('(');
+                if is_nested(right) {
+                    self.enclosed(|printer| printer.body(right, columns));
+                    self.line(")", 0);
+                } else {
+                    self.line("", 0);
+                    self.body(right, columns);
                 }
-                self.line("", if opens { STEP } else { 0 }, 0, 0);
-                self.body(right, columns);
-                self.indent = indent;
-                if opens {
-                    self.line(")", 0, 0, 0);
-                }
-                // What follows hangs below the whole.
-                self.indent = indent + STEP;
             }
             other => {
                 let _ = write!(self.out, " {other}");
@@ -293,7 +286,6 @@ impl Printer<'_> {
     }
 
     fn select(&mut self, select: &sql::Select, columns: Option<&[&str]>) {
-        self.indent += STEP;
         self.out.push_str(" SELECT");
         match &select.distinct {
             None | Some(sql::Distinct::All) => {}
@@ -309,7 +301,7 @@ impl Printer<'_> {
                 0 => self.out.push(' '),
                 _ => {
                     self.out.push_str(", ");
-                    self.clause("", HANGING);
+                    self.line("", HANGING);
                 }
             }
             let name = columns.and_then(|columns| columns.get(at).copied());
@@ -317,32 +309,32 @@ impl Printer<'_> {
         }
         for (at, from) in select.from.iter().enumerate() {
             match at {
-                0 => self.clause(" FROM ", 2),
+                0 => self.line(" FROM ", 2),
                 _ => {
                     self.out.push_str(", ");
-                    self.clause("", HANGING);
+                    self.line("", HANGING);
                 }
             }
             self.joined(from);
         }
         if let Some(condition) = &select.selection {
-            self.clause(" WHERE ", 1);
+            self.line(" WHERE ", 1);
             self.text(condition);
         }
         match &select.group_by {
             sql::GroupByExpr::Expressions(keys, _) if !keys.is_empty() => {
-                self.clause(" GROUP BY ", 1);
+                self.line(" GROUP BY ", 1);
                 self.keys(keys);
             }
             _ => {}
         }
         if let Some(condition) = &select.having {
-            self.clause(" HAVING ", 0);
+            self.line(" HAVING ", 0);
             self.text(condition);
         }
         for (at, window) in select.named_window.iter().enumerate() {
             match at {
-                0 => self.clause(" WINDOW ", 1),
+                0 => self.line(" WINDOW ", 1),
                 _ => self.out.push_str(", "),
             }
             let _ = write!(self.out, "{window}");
@@ -388,7 +380,7 @@ impl Printer<'_> {
                 _ => return,
             };
             let is_natural = matches!(constraint, sql::JoinConstraint::Natural);
-            self.clause(&format!("{}{word}", if is_natural { " NATURAL" } else { "" }), HANGING);
+            self.line(&format!("{}{word}", if is_natural { " NATURAL" } else { "" }), HANGING);
             self.factor(&join.relation, true);
             match constraint {
                 sql::JoinConstraint::On(condition) => {
@@ -456,7 +448,7 @@ impl Printer<'_> {
                 ..
             } => {
                 self.out.push_str(if *lateral { "LATERAL (" } else { "(" });
-                self.query(subquery, None);
+                self.nested(|printer| printer.query(subquery, None));
                 self.out.push(')');
                 self.alias(alias.as_ref());
             }

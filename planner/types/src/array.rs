@@ -1,4 +1,6 @@
 //! Text form of arrays: `{1,2}`, `[2:3]={a,"b c"}`, nested braces for further dimensions.
+//!
+//! The syntax is that of the PostgreSQL manual, section 8.15.6.
 
 use std::sync::Arc;
 
@@ -7,10 +9,10 @@ use storage::{Array, Datum};
 use super::number::is_space;
 use crate::{SqlError, SqlResult, SqlState};
 
-/// Most dimensions an array may have (PostgreSQL's MAXDIM).
+/// Most dimensions an array may have (as in PostgreSQL).
 pub const DIMENSIONS_MAX: usize = 6;
 
-/// Most elements an array may have (PostgreSQL's MaxArraySize for pointers of 8 bytes).
+/// Most elements an array may have (as in PostgreSQL).
 pub const ELEMENTS_MAX: i64 = 134_217_727;
 
 /// Builds a one-dimensional array with lower bound 1; no elements make the empty array.

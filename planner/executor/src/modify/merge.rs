@@ -7,7 +7,8 @@
 //!                          ▼                                                                      │ ON does not hold, or no
 //!                       first WHEN NOT MATCHED that holds: INSERT ◄───────────────────────────────┘ row is left
 //! ```
-//! That is PostgreSQL's ExecMerge. A row is locked only for what an action reads and writes of it, so clauses that do
+//! The rules are those of the PostgreSQL manual, section 13.2.1.
+//! A row is locked only for what an action reads and writes of it, so clauses that do
 //! nothing wait for nobody. Under S on what ON and the conditions up to the chosen one read, the choice stands.
 //!
 //! Rows of a parent are in several tables, whose columns may be in another order: each has its own programs ([`MergePlace`]).

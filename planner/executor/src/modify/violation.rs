@@ -8,7 +8,7 @@ use crate::{SqlError, SqlState, Type, types};
 
 pub use planner_binder::key_values::{describe_values, name_table};
 
-/// Longest rendering of one value in a message, as in PostgreSQL's ExecBuildSlotValueDescription.
+/// Longest rendering of one value in a message, as in PostgreSQL.
 const VALUE_CHARACTERS_MAX: usize = 64;
 
 /// `(1, null, some text)`: the row for `Failing row contains …`.

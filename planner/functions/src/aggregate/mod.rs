@@ -5,6 +5,7 @@
 
 mod collect;
 mod fold;
+mod moments;
 mod ordered;
 mod pairs;
 mod spread;

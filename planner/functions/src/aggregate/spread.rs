@@ -3,10 +3,10 @@
 use num_bigint::{BigInt, Sign};
 use storage::{Datum, Numeric};
 
+use super::moments::{Series, accumulate};
 use super::{at, exact, float};
 use crate::Accumulator;
 use crate::SqlResult;
-use crate::float::overflow;
 
 /// Which measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,7 @@ impl Spread {
 
 /// Spread of floats: count, sum, and sum of squared differences from the mean.
 pub struct FloatSpread {
-    count: f64,
-    sum: f64,
+    series: Series,
     squares: f64,
     spread: Spread,
 }
@@ -44,8 +43,7 @@ pub struct FloatSpread {
 impl FloatSpread {
     pub fn new(spread: Spread) -> Self {
         Self {
-            count: 0.0,
-            sum: 0.0,
+            series: Series::default(),
             squares: 0.0,
             spread,
         }
@@ -55,36 +53,18 @@ impl FloatSpread {
 impl Accumulator for FloatSpread {
     fn add(&mut self, args: &[Datum]) -> SqlResult<()> {
         let value = float(at(args, 0)?)?;
-        let (count, sum) = (self.count, self.sum);
-        self.count += 1.0;
-        self.sum += value;
-        if count > 0.0 {
-            let difference = value * self.count - self.sum;
-            self.squares += difference * difference / (self.count * count);
-            if self.sum.is_infinite() || self.squares.is_infinite() {
-                if !sum.is_infinite() && !value.is_infinite() {
-                    return Err(overflow());
-                }
-                self.squares = f64::NAN;
-            }
-        } else if !value.is_finite() {
-            self.squares = f64::NAN;
-        }
-        Ok(())
+        let distance = self.series.push(value)?;
+        accumulate(&mut self.squares, distance * distance / self.series.divisor())
     }
 
     fn finish(&self) -> SqlResult<Datum> {
         let least = if self.spread.is_sample() { 2.0 } else { 1.0 };
-        if self.count < least {
+        if self.series.count < least {
             return Ok(Datum::Null);
         }
-        let divisor = if self.spread.is_sample() {
-            self.count - 1.0
-        } else {
-            self.count
-        };
+        let divisor = self.series.count - (least - 1.0);
         Ok(Datum::Float8(match self.spread {
-            Spread::Average => self.sum / self.count,
+            Spread::Average => self.series.mean(),
             Spread::Variance | Spread::PopulationVariance => self.squares / divisor,
             Spread::StandardDeviation | Spread::PopulationDeviation => (self.squares / divisor).sqrt(),
         }))

@@ -5,33 +5,21 @@ use storage::Numeric;
 use crate::types::invalid::out_of_range;
 use crate::{SqlError, SqlResult, SqlState};
 
-/// Units, and the size below which the unit is kept (10 of the next unit, half a step tighter after the first).
-const UNITS: [&str; 6] = ["bytes", "kB", "MB", "GB", "TB", "PB"];
+/// The units above bytes, each 1024 of the one before.
+const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
 
-/// `pg_size_pretty`: whole numbers below 10240 of a unit, rounded half away from zero.
+/// `pg_size_pretty`: in the smallest unit of which there are fewer than 10240, rounded half away from zero.
 pub fn size_pretty(size: &Numeric) -> SqlResult<String> {
-    let step = Numeric::from(1024i64);
     let limit = Numeric::from(10 * 1024i64);
-    let mut value = size.trunc(0);
-    if value.abs() < limit {
-        return Ok(format!("{size} {}", UNITS[0]));
-    }
-    // Twice the value of the next unit, so that one halving at the end rounds.
-    value = value.div_trunc(&Numeric::from(512i64))?;
-    let half_limit = Numeric::from(2 * 10 * 1024i64 - 1);
-    for (index, unit) in UNITS.iter().enumerate().skip(1) {
-        if value.abs() < half_limit || index + 1 == UNITS.len() {
-            let one = if value.is_negative() {
-                Numeric::from(-1i64)
-            } else {
-                Numeric::ONE
-            };
-            let rounded = value.add(&one)?.div_trunc(&Numeric::from(2i64))?;
-            return Ok(format!("{rounded} {unit}"));
+    let mut shown = (size.clone(), "bytes");
+    for (name, power) in UNITS.into_iter().zip(1..) {
+        if shown.0.abs() >= limit {
+            let unit = 1i64 << (10 * power);
+            let half = Numeric::from(i64::from(size.signum()) * unit / 2);
+            shown = (size.add(&half)?.div_trunc(&Numeric::from(unit))?, name);
         }
-        value = value.div_trunc(&step)?;
     }
-    Ok(format!("{size} {}", UNITS[0]))
+    Ok(format!("{} {}", shown.0, shown.1))
 }
 
 /// `pg_size_bytes`: a number with a unit.

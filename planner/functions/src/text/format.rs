@@ -120,7 +120,7 @@ fn bad_format(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// One conversion of `format`: `%[position][flags][width]type`.
+/// One conversion of `format`: `%[position][flags][width]type` (PostgreSQL manual, section 9.4.1).
 struct Conversion {
     position: Option<usize>,
     left: bool,
@@ -306,67 +306,45 @@ fn parse_number(rest: &mut &str) -> SqlResult<Option<i32>> {
     Ok(Some(number))
 }
 
-/// `parse_ident`: the parts of a qualified name.
+/// `parse_ident`: the parts of a qualified name. Unless it is strict, any text may follow the last part.
 pub fn parse_identifier(text: &str, is_strict: bool) -> SqlResult<Datum> {
-    let fail = |detail: Option<String>| {
-        let error = bad_format(format!("string is not a valid identifier: \"{text}\""));
-        match detail {
-            Some(detail) => error.detail(detail),
-            None => error,
-        }
-    };
-    let is_start = |c: char| c.is_ascii_alphabetic() || c == '_' || !c.is_ascii();
-    let is_part = |c: char| is_start(c) || c.is_ascii_digit() || c == '$';
+    let invalid = || bad_format(format!("string is not a valid identifier: \"{text}\""));
     let mut parts = Vec::new();
     let mut rest = text.trim_start();
     loop {
-        let mut is_missing = true;
-        if let Some(body) = rest.strip_prefix('"') {
-            let mut name = String::new();
-            let mut chars = body.chars();
-            loop {
-                match chars.next() {
-                    None => return Err(fail(Some("String has unclosed double quotes.".into()))),
-                    Some('"') if chars.as_str().starts_with('"') => {
-                        chars.next();
-                        name.push('"');
-                    }
-                    Some('"') => break,
-                    Some(c) => name.push(c),
-                }
+        let (name, tail) = match rest.chars().next() {
+            Some('"') => quoted_name(rest).map_err(|detail| invalid().detail(detail))?,
+            Some(c) if starts_name(c) => {
+                let tail = rest.trim_start_matches(|c: char| starts_name(c) || c.is_ascii_digit() || c == '$');
+                (rest[..rest.len() - tail.len()].to_ascii_lowercase(), tail)
             }
-            if name.is_empty() {
-                return Err(fail(Some("Quoted identifier must not be empty.".into())));
-            }
-            rest = chars.as_str();
-            parts.push(name);
-            is_missing = false;
-        } else if rest.starts_with(is_start) {
-            let end = rest.find(|c| !is_part(c)).unwrap_or(rest.len());
-            parts.push(rest[..end].to_lowercase());
-            rest = &rest[end..];
-            is_missing = false;
-        }
-        if is_missing {
-            return Err(
-                if text.trim_start().starts_with('.') && parts.is_empty() || rest.starts_with('.') {
-                    fail(Some("No valid identifier before \".\".".into()))
-                } else if !parts.is_empty() {
-                    fail(Some("No valid identifier after \".\".".into()))
-                } else {
-                    fail(None)
-                },
-            );
-        }
-        rest = rest.trim_start();
-        if let Some(tail) = rest.strip_prefix('.') {
-            rest = tail.trim_start();
-        } else if rest.is_empty() || !is_strict {
-            break;
-        } else {
-            return Err(fail(None));
+            Some('.') => return Err(invalid().detail("No valid identifier before \".\".")),
+            _ if parts.is_empty() => return Err(invalid()),
+            _ => return Err(invalid().detail("No valid identifier after \".\".")),
+        };
+        parts.push(Datum::Text(name.into()));
+        match tail.trim_start().strip_prefix('.') {
+            Some(next) => rest = next.trim_start(),
+            None if is_strict && !tail.trim_start().is_empty() => return Err(invalid()),
+            None => return Ok(array::from_elements(oid::TEXT, parts)),
         }
     }
-    let elements = parts.into_iter().map(|part| Datum::Text(part.into())).collect();
-    Ok(array::from_elements(oid::TEXT, elements))
+}
+
+fn starts_name(c: char) -> bool {
+    c.is_ascii_alphabetic() || c == '_' || !c.is_ascii()
+}
+
+/// Splits off a name in double quotes, or says what is wrong with it. A doubled quote joins two quoted runs.
+fn quoted_name(mut text: &str) -> Result<(String, &str), &'static str> {
+    let mut runs = Vec::new();
+    while let Some(open) = text.strip_prefix('"') {
+        let (run, rest) = open.split_once('"').ok_or("String has unclosed double quotes.")?;
+        runs.push(run);
+        text = rest;
+    }
+    match runs.as_slice() {
+        [""] => Err("Quoted identifier must not be empty."),
+        _ => Ok((runs.join("\""), text)),
+    }
 }

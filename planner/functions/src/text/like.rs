@@ -89,65 +89,39 @@ fn next(text: &[u8], at: usize, utf8: bool) -> usize {
 
 /// `pattern ESCAPE escape`: the same pattern with a backslash as its escape character.
 pub fn with_escape(pattern: &str, escape: &str) -> SqlResult<String> {
-    let mut out = String::with_capacity(pattern.len() + 8);
-    let mut escapes = escape.chars();
-    let Some(escape) = escapes.next() else {
-        // No escape character: backslashes are themselves.
-        return Ok(pattern.replace('\\', "\\\\"));
-    };
-    if escapes.next().is_some() {
-        return Err(
-            SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "invalid escape string")
-                .hint("Escape string must be empty or one character."),
-        );
-    }
-    if escape == '\\' {
-        return Ok(pattern.to_owned());
-    }
-    let mut is_escaped = false;
-    for c in pattern.chars() {
-        if c == escape && !is_escaped {
-            out.push('\\');
-            is_escaped = true;
-        } else if c == '\\' {
-            out.push('\\');
-            if !is_escaped {
-                out.push('\\');
-            }
-            is_escaped = false;
-        } else {
-            out.push(c);
-            is_escaped = false;
-        }
-    }
-    Ok(out)
+    let escape = escape_character(escape.chars())?;
+    Ok(respell(pattern.chars(), escape, '\\').collect())
 }
 
 /// As [`with_escape`], for bytea.
 pub fn bytes_with_escape(pattern: &[u8], escape: &[u8]) -> SqlResult<Vec<u8>> {
-    let escape = match escape {
-        [] => None,
-        &[escape] => Some(escape),
-        _ => {
-            return Err(
-                SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "invalid escape string")
-                    .hint("Escape string must be empty or one character."),
-            );
-        }
-    };
-    let mut out = Vec::with_capacity(pattern.len() + 8);
-    let mut is_escaped = false;
-    for &byte in pattern {
-        if Some(byte) == escape && !is_escaped {
-            out.push(b'\\');
-            is_escaped = true;
-            continue;
-        }
-        if byte == b'\\' && !is_escaped {
-            out.push(b'\\');
-        }
-        out.push(byte);
-        is_escaped = false;
+    let escape = escape_character(escape.iter().copied())?;
+    Ok(respell(pattern.iter().copied(), escape, b'\\').collect())
+}
+
+/// The character of an ESCAPE clause; `None` if it is empty.
+pub fn escape_character<T>(mut clause: impl Iterator<Item = T>) -> SqlResult<Option<T>> {
+    match (clause.next(), clause.next()) {
+        (escape, None) => Ok(escape),
+        (_, Some(_)) => Err(
+            SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "invalid escape string")
+                .hint("Escape string must be empty or one character."),
+        ),
     }
-    Ok(out)
+}
+
+/// Puts a backslash in place of each escape, and before each backslash that was an ordinary character.
+fn respell<T: Copy + PartialEq>(
+    mut pattern: impl Iterator<Item = T>,
+    escape: Option<T>,
+    backslash: T,
+) -> impl Iterator<Item = T> {
+    let units = std::iter::from_fn(move || {
+        Some(match pattern.next()? {
+            c if Some(c) == escape => [Some(backslash), pattern.next()],
+            c if c == backslash => [Some(backslash), Some(c)],
+            c => [Some(c), None],
+        })
+    });
+    units.flatten().flatten()
 }

@@ -6,7 +6,7 @@
 mod bytea;
 mod encode;
 pub(crate) mod format;
-mod like;
+pub(super) mod like;
 mod normal;
 mod split;
 mod table;

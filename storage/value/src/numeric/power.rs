@@ -2,13 +2,15 @@
 
 use num_bigint::BigInt;
 use num_integer::Integer;
+use num_traits::ToPrimitive;
 
 use super::{
-    DISPLAY_SCALE_MAX, Numeric, NumericError, NumericResult, RESULT_SCALE_MAX, SIGNIFICANT_DIGITS_MIN, integer,
+    DISPLAY_SCALE_MAX, INTEGER_DIGITS_MAX, Numeric, NumericError, NumericResult, RESULT_SCALE_MAX,
+    SIGNIFICANT_DIGITS_MIN, integer,
 };
 
-/// PostgreSQL gives up above three times this many digits.
-const WEIGHT_DIGITS_MAX: f64 = 32_767.0 * 4.0;
+/// Digits computed beyond those of a whole power. Rounding errors grow with the exponent, which has up to ten.
+const GUARD_DIGITS: u64 = 48;
 
 impl Numeric {
     /// `self ^ exponent`
@@ -41,32 +43,27 @@ impl Numeric {
         }
     }
 
+    /// A whole power has the scale of its base, and at least sixteen places.
     fn power_whole(&self, exponent: i32) -> NumericResult {
-        let scale = SIGNIFICANT_DIGITS_MIN
-            .max(i64::from(self.scale()))
-            .clamp(0, DISPLAY_SCALE_MAX);
-        let to_scale = |value: Numeric| Ok(value.with_scale(scale as i32));
-        match exponent {
-            0 => return to_scale(Numeric::ONE),
-            1 => return to_scale(self.clone()),
-            2 => return to_scale(self.mul(self)?),
-            -1 => return Numeric::ONE.divide_to_scale(self, scale as u32),
-            _ if self.is_zero() => return to_scale(Numeric::ZERO),
-            _ => {}
-        }
-        // log10 of the result, from the leading digits: decides overflow early, and how many digits are needed.
-        let estimate = f64::from(exponent) * self.log10_estimate();
-        if estimate > 3.0 * WEIGHT_DIGITS_MAX {
+        let scale = i64::from(self.scale()).clamp(SIGNIFICANT_DIGITS_MIN, DISPLAY_SCALE_MAX);
+        let Some((mantissa, own_scale)) = self.big_parts().filter(|_| !self.is_zero()) else {
+            return Ok(Numeric::from(i64::from(exponent == 0)).with_scale(scale as i32));
+        };
+        let base = Scaled {
+            mantissa,
+            scale: i64::from(own_scale),
+        };
+        let whole_digits = f64::from(exponent) * base.log10();
+        if whole_digits > INTEGER_DIGITS_MAX as f64 + 1.0 {
             return Err(NumericError::Overflow);
         }
-        if estimate + 1.0 < -(scale as f64) {
-            return to_scale(Numeric::ZERO);
+        if whole_digits < -(scale as f64) - 2.0 {
+            return Ok(Numeric::small(0, scale as u32));
         }
-        let significant = 1 + scale + estimate as i64 + f64::from(exponent).abs().ln() as i64 + 8;
-        let power = self.multiply_repeatedly(exponent.unsigned_abs(), significant.max(1) as u64, exponent < 0)?;
-        let Some(power) = power else {
-            return to_scale(Numeric::ZERO);
-        };
+        // A square is exact, since its digits may come arbitrarily close to a tie.
+        let exact_square = 2 * integer::digit_count(base.mantissa.magnitude());
+        let keep = exact_square.max((scale as f64 + whole_digits.max(0.0)) as u64 + GUARD_DIGITS);
+        let power = base.raise(exponent.unsigned_abs(), keep);
         if exponent < 0 {
             power.invert(scale)
         } else {
@@ -74,6 +71,8 @@ impl Numeric {
         }
     }
 
+    /// Any other power is `exp(exponent × ln base)`. Its scale gives it about sixteen digits. Which of two scales a result
+    /// next to a power of ten gets, as `100 ^ 0.5`, follows from taking the logarithm to eight digits.
     fn power_general(&self, exponent: &Numeric) -> NumericResult {
         if self.is_zero() {
             return Ok(Numeric::small(0, SIGNIFICANT_DIGITS_MIN as u32));
@@ -101,53 +100,6 @@ impl Numeric {
         let result = ln_power.exp_to_scale(scale)?;
         Ok(if negate { result.neg() } else { result })
     }
-
-    /// log10 |self|, from about sixteen leading digits.
-    fn log10_estimate(&self) -> f64 {
-        let wire = self.to_wire();
-        let mut digits = 0.0;
-        let mut weight = f64::from(wire.weight) * 4.0 + 4.0;
-        for digit in wire.digits.iter().take(4) {
-            digits = digits * 10_000.0 + f64::from(*digit);
-            weight -= 4.0;
-        }
-        f64::log10(digits) + weight
-    }
-
-    /// |exponent|-th power by squaring, kept to `significant` digits. `None`: so large that its inverse is zero.
-    fn multiply_repeatedly(
-        &self,
-        mut exponent: u32,
-        significant: u64,
-        inverse: bool,
-    ) -> Result<Option<Scaled>, NumericError> {
-        let Some((mantissa, scale)) = self.big_parts() else {
-            return Ok(None);
-        };
-        // Rounding errors add up over the squarings; the digits of the exponent cover them.
-        let keep = significant + 24;
-        let mut square = Scaled {
-            mantissa,
-            scale: i64::from(scale),
-        };
-        let mut result = Scaled {
-            mantissa: BigInt::from(1),
-            scale: 0,
-        };
-        loop {
-            if exponent & 1 == 1 {
-                result = result.times(&square, keep);
-            }
-            exponent >>= 1;
-            if exponent == 0 {
-                return Ok(Some(result));
-            }
-            square = square.times(&square, keep);
-            if square.whole_digits() as f64 > WEIGHT_DIGITS_MAX {
-                return if inverse { Ok(None) } else { Err(NumericError::Overflow) };
-            }
-        }
-    }
 }
 
 /// A floating decimal: the scale may be negative.
@@ -157,8 +109,26 @@ struct Scaled {
 }
 
 impl Scaled {
-    fn whole_digits(&self) -> i64 {
-        integer::digit_count(self.mantissa.magnitude()) as i64 - self.scale
+    /// The decimal logarithm of the absolute value, which is not zero.
+    fn log10(&self) -> f64 {
+        let dropped = integer::digit_count(self.mantissa.magnitude()).saturating_sub(f64::DIGITS.into());
+        let leading = (&self.mantissa / integer::power_of_ten(dropped)).to_f64();
+        leading.map_or(0.0, f64::abs).log10() + (dropped as i64 - self.scale) as f64
+    }
+
+    /// A power by halving the exponent, with products rounded to `keep` digits.
+    fn raise(&self, exponent: u32, keep: u64) -> Scaled {
+        if exponent == 0 {
+            let mantissa = BigInt::from(1);
+            return Scaled { mantissa, scale: 0 };
+        }
+        let root = self.raise(exponent / 2, keep);
+        let square = root.times(&root, keep);
+        if exponent.is_odd() {
+            square.times(self, keep)
+        } else {
+            square
+        }
     }
 
     fn times(&self, other: &Scaled, keep: u64) -> Scaled {
