@@ -70,3 +70,14 @@ CREATE VIEW of_window AS
 SELECT * FROM of_window;
 CREATE VIEW of_alias AS SELECT U&"\0001only".a, U&"\0001as".a AS b FROM ONLY t U&"\0001only" JOIN t u USING (a) AS U&"\0001as";
 SELECT * FROM of_alias;
+
+-- A definition that is shown can be sent again, as a dump does.
+CREATE VIEW of_forms AS
+  SELECT j.a, g, z, sum(j.a) OVER (ORDER BY g ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW)
+  FROM t JOIN t u USING (a) AS j, ROWS FROM (generate_series(1, 2)) r (g), json_to_record('{"z": 1}') AS (z int)
+  WHERE j.a = ANY (SELECT @ a FROM ONLY t) AND EXISTS (SELECT FROM U&"\0001only".U&"\0001as");
+CREATE FUNCTION is_one(a int) RETURNS boolean LANGUAGE sql RETURN a = ANY (ARRAY[1]);
+SELECT pg_get_viewdef('of_forms') AS query, pg_get_functiondef('is_one'::regproc) AS function \gset
+:query
+:function;
+SELECT is_one(1), is_one(2);

@@ -12,6 +12,7 @@ use super::builder::access;
 use super::schema::part_oid;
 use super::signature::{self, Described};
 use super::{deparse, expression, partition, query};
+use crate::parse::marker::to_sql;
 use crate::bind::{Binder, Purpose};
 use crate::catalog::{
     Acl, Catalog, Database, Index, ObjectClass, Relation, RelationKind, RoutineBody, Schema, UserTypeKind, acl,
@@ -124,7 +125,7 @@ impl Calls<'_> {
     fn function_body(&self, args: &[Datum]) -> Datum {
         let routine = number(args, 0).and_then(|id| self.catalog.routines.get(&id));
         match routine.map(|routine| &routine.body) {
-            Some(RoutineBody::Return(expression)) => Datum::text(format!("RETURN {expression}")),
+            Some(RoutineBody::Return(expression)) => Datum::text(format!("RETURN {}", to_sql(expression))),
             Some(RoutineBody::Statements(_)) | None => Datum::Null,
         }
     }

@@ -25,7 +25,7 @@ use crate::catalog::{Catalog, Relation};
 use crate::eval::SessionView;
 use crate::functions;
 use crate::parse::forms;
-use crate::parse::marker::Marker;
+use crate::parse::marker::{Marker, to_sql};
 use planner_binder::deparse::bound::Deparser;
 use planner_binder::deparse::names::Names;
 
@@ -38,7 +38,7 @@ const HANGING: usize = 4;
 pub fn of_view(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is_pretty: bool) -> Option<String> {
     let text = view.view.as_deref()?;
     let Some(shown) = Binder::new(catalog, session, &[]).shown_query(view) else {
-        return Some(format!(" {text}"));
+        return Some(format!(" {}", to_sql(&text)));
     };
     let mut names = Names::of_query(&shown.rel, false);
     names.written = shown.columns().collect();
@@ -138,7 +138,7 @@ impl Printer<'_> {
                         let _ = write!(self.out, "{}", place.map_or(0, |place| place + 1));
                     }
                     key if is_union => {
-                        let _ = write!(self.out, "{key}");
+                        self.out.push_str(&to_sql(&key));
                     }
                     key => self.key(key),
                 }
@@ -154,15 +154,15 @@ impl Printer<'_> {
         if let Some(sql::LimitClause::LimitOffset { limit, offset, .. }) = &query.limit_clause {
             if let Some(offset) = offset {
                 self.line(" OFFSET ", 0);
-                let _ = write!(self.out, "{}", offset.value);
+                self.out.push_str(&to_sql(&offset.value));
             }
             if let Some(limit) = limit {
                 self.line(" LIMIT ", 0);
-                let _ = write!(self.out, "{limit}");
+                self.out.push_str(&to_sql(&limit));
             }
         }
         if let Some(fetch) = &query.fetch {
-            let quantity = fetch.quantity.as_ref().map_or("1".to_owned(), ToString::to_string);
+            let quantity = fetch.quantity.as_ref().map_or("1".to_owned(), to_sql);
             match fetch.with_ties {
                 true => {
                     self.line(" FETCH FIRST ", 0);
@@ -280,7 +280,7 @@ impl Printer<'_> {
                 }
             }
             other => {
-                let _ = write!(self.out, " {other}");
+                let _ = write!(self.out, " {}", to_sql(other));
             }
         }
     }
@@ -337,7 +337,7 @@ impl Printer<'_> {
                 0 => self.line(" WINDOW ", 1),
                 _ => self.out.push_str(", "),
             }
-            let _ = write!(self.out, "{window}");
+            self.out.push_str(&to_sql(&window));
         }
     }
 
@@ -347,7 +347,7 @@ impl Printer<'_> {
             sql::SelectItem::UnnamedExpr(expr) => (expr, None),
             sql::SelectItem::ExprWithAlias { expr, alias } => (expr, Some(alias.value.as_str())),
             other => {
-                let _ = write!(self.out, "{other}");
+                self.out.push_str(&to_sql(&other));
                 return;
             }
         };
@@ -390,7 +390,7 @@ impl Printer<'_> {
                 }
                 sql::JoinConstraint::Using(names) => {
                     let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-                    let _ = write!(self.out, " USING ({})", names.join(", "));
+                    self.out.push_str(&to_sql(&format!(" USING ({})", names.join(", "))));
                 }
                 sql::JoinConstraint::Natural | sql::JoinConstraint::None => {}
             }
@@ -409,7 +409,7 @@ impl Printer<'_> {
                 let relation = self.shown.relation(name).and_then(|id| self.catalog.relations.get(&id));
                 let shown = match relation {
                     Some(relation) => relation_name(self.catalog, self.session, relation),
-                    None => name.to_string(),
+                    None => to_sql(&sql::ObjectName(forms::only(name).1.to_vec())),
                 };
                 let only = if forms::only(name).0 { "ONLY " } else { "" };
                 let _ = write!(self.out, "{only}{shown}");
@@ -426,8 +426,8 @@ impl Printer<'_> {
                     *alias = None;
                     self.shorten(name);
                 }
-                let _ = write!(self.out, "{call}");
-                if alias.is_some() {
+                self.out.push_str(&to_sql(&call));
+                if alias.is_some() || Marker::of_name(name).is_some() {
                     return self.alias(alias.as_ref());
                 }
                 let name = name.0.last().and_then(|part| part.as_ident());
@@ -464,7 +464,7 @@ impl Printer<'_> {
                 self.alias(alias.as_ref());
             }
             other => {
-                let _ = write!(self.out, "{other}");
+                self.out.push_str(&to_sql(&other));
             }
         }
     }
@@ -489,13 +489,19 @@ impl Printer<'_> {
 
     fn alias(&mut self, alias: Option<&sql::TableAlias>) {
         if let Some(alias) = alias {
-            let _ = write!(self.out, " {}", quote_ident(&alias.name.value));
+            let _ = match Marker::NoAlias.is(&alias.name) {
+                true => write!(self.out, " AS "),
+                false => write!(self.out, " {}", quote_ident(&alias.name.value)),
+            };
             self.columns(alias);
         }
     }
 
     fn columns(&mut self, alias: &sql::TableAlias) {
-        let columns = alias.columns.iter().map(|column| quote_ident(&column.name.value));
+        let columns = alias.columns.iter().map(|column| match &column.data_type {
+            Some(data_type) => format!("{} {}", quote_ident(&column.name.value), to_sql(data_type)),
+            None => quote_ident(&column.name.value),
+        });
         let columns: Vec<String> = columns.collect();
         if !columns.is_empty() {
             let _ = write!(self.out, "({})", columns.join(", "));
@@ -540,6 +546,6 @@ impl Printer<'_> {
         // What names do not tell: the definition of a window, the arguments of a set, that a row is a table's.
         let holes = ["OVER (?)", "(…)", "?column?", "ROW("];
         let is_whole = |text: &String| !holes.iter().any(|hole| text.contains(hole));
-        text.filter(is_whole).unwrap_or_else(|| written.to_string())
+        text.filter(is_whole).unwrap_or_else(|| to_sql(written))
     }
 }

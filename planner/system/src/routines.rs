@@ -7,6 +7,7 @@ use storage::Datum;
 use super::SystemContext;
 use super::builder::{Builder, access, id, text};
 use super::schema::own_types;
+use crate::parse::marker::to_sql;
 use crate::Type;
 use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
 use crate::catalog::{
@@ -339,7 +340,7 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
                 "prosqlbody",
                 match &routine.body {
                     RoutineBody::Statements(_) => Datum::Null,
-                    RoutineBody::Return(expression) => text(format!("RETURN {expression}")),
+                    RoutineBody::Return(expression) => text(format!("RETURN {}", to_sql(expression))),
                 },
             ),
         ]);

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::expression;
 use super::objects::quote_ident;
+use crate::parse::marker::to_sql;
 use crate::Type;
 use crate::catalog::{ArgMode, Catalog, Routine, RoutineArg, RoutineBody};
 use crate::eval::SessionView;
@@ -129,7 +130,7 @@ impl<'a> Described<'a> {
                         let _ = writeln!(text, "AS {tag}${body}{tag}$");
                     }
                     RoutineBody::Return(expression) => {
-                        let _ = writeln!(text, "RETURN {expression}");
+                        let _ = writeln!(text, "RETURN {}", to_sql(expression));
                     }
                 }
                 text

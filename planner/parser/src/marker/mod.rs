@@ -27,8 +27,9 @@
 //!           The lexer begins an unquoted word only at a letter, an underscore or a byte above 127, and records a quote style
 //!           for every other name.
 //!
-//! `stored` says how markers are written in the catalog.
+//! `stored` says how markers are written in the catalog, and [`to_sql`] writes them as SQL again.
 
+mod sql;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,7 @@ use sqlparser::ast::{Expr, Ident, ObjectName};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
+pub use sql::to_sql;
 pub(crate) use stored::{ESCAPED_NAME_START, quote_style, restore};
 
 /// A construct that sqlparser's tree has no node for. The module's table says where each one stands.

@@ -113,6 +113,19 @@ fn a_column_that_version_0_1_stored_under_a_label_stays_a_name() {
 }
 
 #[test]
+fn the_stored_form_is_shown_as_sql_that_means_the_same() {
+    let nested = [
+        "SELECT - @ a + 1 = ANY (SELECT b FROM ONLY t FOR NO KEY UPDATE OF t, u NOWAIT) AND (a, b) <> ALL (VALUES (1, 2))",
+        "SELECT \"\u{1}only\".a NOT LIKE ALL (ARRAY[b, c]), f() OVER (ORDER BY a, b ROWS CURRENT ROW EXCLUDE GROUP)",
+    ];
+    for written in samples().into_iter().map(|(written, _, _)| written).chain(nested) {
+        let expected = read(&parse_input(written).unwrap());
+        let shown = super::to_sql(&expected.0);
+        assert_eq!(read(&parse_input(&shown).expect(&shown)), expected, "{shown}");
+    }
+}
+
+#[test]
 fn clients_cannot_write_backticks() {
     assert!(parse_input("SELECT `\u{1}only`").is_err());
 }
