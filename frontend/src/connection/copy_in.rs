@@ -17,11 +17,11 @@ use crate::copy::csv::Forced;
 use crate::copy::{CopyOptions, Decoder, Field, Format, Record};
 use crate::session::Statement;
 use crate::session::block::{Block, aborted};
-use planner::parse::command::{CopySource, CopyStatement, CopyTarget};
 use crate::session::rows::Complete;
 use crate::session::shared::Shared;
 use crate::wire::body::violation;
 use crate::wire::{Frame, Message};
+use planner::parse::command::{CopySource, CopyStatement, CopyTarget};
 
 /// Rows handed to the planner at a time.
 const BATCH_ROWS: usize = 1000;

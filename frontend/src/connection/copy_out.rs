@@ -14,10 +14,10 @@ use super::guard::guard;
 use super::serve::Connection;
 use super::{Outbox, Work};
 use crate::copy::{CopyOptions, Encoder, Format};
-use planner::parse::command::{CopySource, CopyStatement};
 use crate::session::rows::{Answer, Complete, RowSet};
 use crate::session::shared::Shared;
 use crate::session::{Body, Session, Statement};
+use planner::parse::command::{CopySource, CopyStatement};
 
 impl Connection {
     pub(super) async fn copy_out(

@@ -15,13 +15,13 @@ use super::serve::Connection;
 use super::simple::Attempts;
 use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
-use planner::parse::command::Command;
 use crate::session::cursor::{Cursor, Portal, Source, State};
 use crate::session::prepared::{PreparedStatement, changed_result, same_columns};
 use crate::session::rows::{Answer, Complete, RowTag};
 use crate::session::{Body, Session};
 use crate::wire::body::{invalid_utf8, violation};
 use crate::wire::{Bind, Parse, Target};
+use planner::parse::command::Command;
 
 /// One message of the protocol.
 pub enum Step {

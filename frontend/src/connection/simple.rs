@@ -9,11 +9,11 @@ use super::guard::{guard, protect};
 use super::serve::Connection;
 use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
-use planner::parse::command::Command;
 use crate::session::cursor::Cursor;
 use crate::session::planned::Planned;
 use crate::session::rows::{Answer, Complete};
 use crate::session::{Body, Session, Statement};
+use planner::parse::command::Command;
 
 /// How long a statement is tried again that a serialization failure or a deadlock undid: a shard that lost its leader has
 /// another by then, and whoever went silent has been noticed by everybody.

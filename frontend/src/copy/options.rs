@@ -2,8 +2,8 @@
 
 use planner::{SqlError, SqlResult, SqlState};
 
-use planner::parse::command::{CopyOption, CopyValue};
 use crate::session::settings::value;
+use planner::parse::command::{CopyOption, CopyValue};
 
 /// Format of the data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,10 +11,10 @@ use planner::{SqlError, SqlResult, SqlState};
 use storage::Datum;
 
 use super::block::{self, Block};
-use planner::parse::command::{Declare, Direction};
 use super::prepared::PreparedStatement;
 use super::rows::{Answer, Complete, Row, RowSet, RowTag, Rows};
 use super::{Body, Session, Statement};
+use planner::parse::command::{Declare, Direction};
 
 /// An answer that is read in parts.
 pub struct Portal {

@@ -13,12 +13,12 @@ use sqlparser::ast;
 use storage::Datum;
 
 use super::block::Block;
-use planner::parse;
-use planner::parse::command::{Command, Explain};
 use super::rows::{Answer, Complete};
 use super::shared::now;
 use super::variables::show_columns;
 use super::{Body, Session, Statement, no_statement};
+use planner::parse;
+use planner::parse::command::{Command, Explain};
 
 /// A prepared statement.
 pub struct PreparedStatement {
@@ -245,7 +245,12 @@ impl Session {
     }
 
     /// EXECUTE
-    pub(super) async fn execute_by_name(&mut self, name: &str, arguments: &[ast::Expr], execute: &Statement) -> SqlResult<Answer> {
+    pub(super) async fn execute_by_name(
+        &mut self,
+        name: &str,
+        arguments: &[ast::Expr],
+        execute: &Statement,
+    ) -> SqlResult<Answer> {
         let prepared = self.statements.get(name).cloned().ok_or_else(|| no_statement(name))?;
         let Body::Query(parsed) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXECUTE of a session command"));
@@ -342,7 +347,8 @@ impl Session {
 /// The arguments of EXECUTE, each cast to the type of its parameter.
 fn cast_arguments(name: &str, arguments: &[ast::Expr], types: &[Type]) -> SqlResult<Vec<ast::Expr>> {
     check_count(name, types.len(), arguments.len())?;
-    let cast = |(argument, ty): (&ast::Expr, &Type)| parse::cast_of(argument.clone(), &planner::types::format_type(*ty));
+    let cast =
+        |(argument, ty): (&ast::Expr, &Type)| parse::cast_of(argument.clone(), &planner::types::format_type(*ty));
     arguments.iter().zip(types).map(cast).collect()
 }
 

@@ -9,10 +9,10 @@ use txn::{SavepointMark, Transaction, TransactionOptions, TxnError};
 
 use super::Session;
 use super::block::{self, Block};
-use planner::parse::command::Modes;
 use super::rows::{Answer, Complete};
 use super::settings::isolation;
 use super::shared::Characteristics;
+use planner::parse::command::Modes;
 
 /// A savepoint of the open block.
 pub struct Savepoint {

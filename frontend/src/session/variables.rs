@@ -7,9 +7,9 @@ use planner::{SqlError, SqlResult, SqlState};
 
 use super::Session;
 use super::block::Block;
-use planner::parse::command::{IsolationLevel, Modes, SetValue};
 use super::rows::{Answer, Complete, RowSet, RowTag, Rows, text, text_column};
 use super::settings::{self, SETTINGS, Scope, table, value};
+use planner::parse::command::{IsolationLevel, Modes, SetValue};
 
 const SET: Answer = Answer::Done(Complete::Fixed("SET"));
 

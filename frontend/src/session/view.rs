@@ -9,10 +9,10 @@ use parking_lot::Mutex;
 use planner::cached::CacheCounts;
 use planner::catalog::{Catalog, PG_CATALOG, Relation, user_type};
 use planner::eval::{SessionFacts, SessionView};
-use planner::types::quote_ident;
 use planner::modify::Deferred;
 use planner::session::ExecutionSession;
 use planner::system::{Activity, AdvisoryLock, SettingInfo, signature};
+use planner::types::quote_ident;
 use planner::types::{Style, oid};
 use planner::{Severity, SqlError, SqlResult, Type};
 use rand::{Rng, SeedableRng};
@@ -362,11 +362,7 @@ impl Shared {
             return Some(quote_ident(&name));
         }
         let schema = catalog.schemas.get(&schema)?;
-        Some(format!(
-            "{}.{}",
-            quote_ident(&schema.name),
-            quote_ident(&name)
-        ))
+        Some(format!("{}.{}", quote_ident(&schema.name), quote_ident(&name)))
     }
 }
 

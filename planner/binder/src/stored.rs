@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, ObjectName, Visit, VisitMut, Visitor, VisitorMut};
 
-use crate::parse::marker::{Marker, quoted_ident};
 use crate::bind::{Binder, OverRelation, Purpose, written};
 use crate::bound::visit::{for_each_input, for_each_own_expr};
 use crate::bound::{Expr, ExprKind, Rel};
 use crate::catalog::{Catalog, Column, Relation};
 use crate::eval::SessionView;
 use crate::functions::{self, Function};
+use crate::parse::marker::{Marker, quoted_ident};
 use crate::{SqlError, SqlResult, SqlState, Type, parse, types};
 
 /// Binds an expression over a table's row, converted to `target` if there is one.

@@ -167,23 +167,24 @@ pub(super) fn balance(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 fn plain_inside_operand(word: &Word) -> bool {
     use Keyword as K;
     // sqlparser has no keyword for ISNULL.
-    word.value == "isnull" || matches!(
-        word.keyword,
-        K::NOT
-            | K::NULL
-            | K::TRUE
-            | K::FALSE
-            | K::IS
-            | K::IN
-            | K::LIKE
-            | K::ILIKE
-            | K::SIMILAR
-            | K::NOTNULL
-            | K::ANY
-            | K::ALL
-            | K::SOME
-            | K::ARRAY
-            | K::CAST
-            | K::COLLATE
-    )
+    word.value == "isnull"
+        || matches!(
+            word.keyword,
+            K::NOT
+                | K::NULL
+                | K::TRUE
+                | K::FALSE
+                | K::IS
+                | K::IN
+                | K::LIKE
+                | K::ILIKE
+                | K::SIMILAR
+                | K::NOTNULL
+                | K::ANY
+                | K::ALL
+                | K::SOME
+                | K::ARRAY
+                | K::CAST
+                | K::COLLATE
+        )
 }

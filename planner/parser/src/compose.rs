@@ -25,8 +25,12 @@ pub fn cast_of(value: Expr, type_name: &str) -> SqlResult<Expr> {
 /// `SELECT values`
 pub fn select_of(values: Vec<Expr>) -> Statement {
     let dialect = crate::CambiumDialect::new();
-    let tokens = [Token::make_keyword("SELECT"), Token::Mul].map(TokenWithSpan::wrap).into();
-    let mut query = crate::parser(&dialect, tokens).parse_query().expect("`SELECT *` is a query");
+    let tokens = [Token::make_keyword("SELECT"), Token::Mul]
+        .map(TokenWithSpan::wrap)
+        .into();
+    let mut query = crate::parser(&dialect, tokens)
+        .parse_query()
+        .expect("`SELECT *` is a query");
     let SetExpr::Select(select) = &mut *query.body else {
         unreachable!("the query begins with SELECT")
     };

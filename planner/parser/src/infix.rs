@@ -96,7 +96,10 @@ fn quantifier(token: &Token) -> Option<bool> {
 fn quantified(parser: &mut Parser<'_>, left: &Expr, operator: &str, all: bool, span: Span) -> Parse<Expr> {
     parser.expect_token(&Token::LParen)?;
     let right = parenthesized(parser)?;
-    let marker = Marker::Quantified { operator: operator.to_owned(), is_all: all };
+    let marker = Marker::Quantified {
+        operator: operator.to_owned(),
+        is_all: all,
+    };
     Ok(marker.call(span, vec![left.clone(), right]))
 }
 

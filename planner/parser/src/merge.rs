@@ -8,8 +8,8 @@
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use crate::marker::Marker;
 use super::lexer::is_keyword;
+use crate::marker::Marker;
 
 /// Rewrites the MERGE in one statement's tokens, if there is one.
 ///

@@ -363,15 +363,66 @@ mod tests {
 
     /// Fragments that meet at every kind of token boundary.
     const FRAGMENTS: &[&str] = &[
-        " ", " ", " ", "\n", "\t", "\x0c", "a", "e", "E", "u", "b", "é", "where", "1", "42", "3000000000", "1.5", ".", "1e3", "'x'",
-        "''", "'", "'1 \"'", "\"q\"", "\"1'\"", "\"", "-", "-", "+", "*", "/", "<", "=", "@", "&", "(", ")", "[", "]", ",", "::",
-        ":", ";", "$", "\\", "\x01",
+        " ",
+        " ",
+        " ",
+        "\n",
+        "\t",
+        "\x0c",
+        "a",
+        "e",
+        "E",
+        "u",
+        "b",
+        "é",
+        "where",
+        "1",
+        "42",
+        "3000000000",
+        "1.5",
+        ".",
+        "1e3",
+        "'x'",
+        "''",
+        "'",
+        "'1 \"'",
+        "\"q\"",
+        "\"1'\"",
+        "\"",
+        "-",
+        "-",
+        "+",
+        "*",
+        "/",
+        "<",
+        "=",
+        "@",
+        "&",
+        "(",
+        ")",
+        "[",
+        "]",
+        ",",
+        "::",
+        ":",
+        ";",
+        "$",
+        "\\",
+        "\x01",
     ];
 
     /// The lexer's tokens of a text that are not part of a literal.
     fn other_tokens(text: &str, shape: &Shape) -> Option<Vec<Token>> {
-        let is_lifted = |at: usize| shape.literals.iter().any(|literal| (literal.start..literal.end).contains(&at));
-        let others = lexer::tokenize(text).ok()?.into_iter().filter(|lexeme| !is_lifted(lexeme.start));
+        let is_lifted = |at: usize| {
+            shape
+                .literals
+                .iter()
+                .any(|literal| (literal.start..literal.end).contains(&at))
+        };
+        let others = lexer::tokenize(text)
+            .ok()?
+            .into_iter()
+            .filter(|lexeme| !is_lifted(lexeme.start));
         Some(others.map(|lexeme| lexeme.token.token).collect())
     }
 

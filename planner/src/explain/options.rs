@@ -121,5 +121,7 @@ fn format(option: &ExplainOption, position: Option<u32>) -> SqlResult<Format> {
 
 fn boolean(option: &ExplainOption) -> SqlResult<bool> {
     let message = || format!("{} requires a Boolean value", option.name);
-    option.boolean().ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, message()))
+    option
+        .boolean()
+        .ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, message()))
 }

@@ -12,13 +12,13 @@ use super::builder::access;
 use super::schema::part_oid;
 use super::signature::{self, Described};
 use super::{deparse, expression, partition, query};
-use crate::parse::marker::to_sql;
 use crate::bind::{Binder, Purpose};
 use crate::catalog::{
     Acl, Catalog, Database, Index, ObjectClass, Relation, RelationKind, RoutineBody, Schema, UserTypeKind, acl,
 };
 use crate::eval::SessionView;
 use crate::functions;
+use crate::parse::marker::to_sql;
 use crate::types::{self, oid, reg};
 use crate::{SqlError, SqlResult, SqlState};
 

@@ -7,13 +7,13 @@ use storage::Datum;
 use super::SystemContext;
 use super::builder::{Builder, access, id, text};
 use super::schema::own_types;
-use crate::parse::marker::to_sql;
 use crate::Type;
 use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
 use crate::catalog::{
     ArgMode, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, PG_CATALOG, RelationKind, Routine, RoutineBody, UserTypeKind,
 };
 use crate::functions::{self, FunctionKind, Volatility};
+use crate::parse::marker::to_sql;
 use crate::types::{self, oid};
 
 /// OID of the language `internal`.

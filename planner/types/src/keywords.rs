@@ -31,7 +31,12 @@ pub enum Category {
 }
 
 impl Category {
-    const ALL: [Category; 4] = [Self::Unreserved, Self::ColumnName, Self::TypeOrFunctionName, Self::Reserved];
+    const ALL: [Category; 4] = [
+        Self::Unreserved,
+        Self::ColumnName,
+        Self::TypeOrFunctionName,
+        Self::Reserved,
+    ];
 
     /// Its letter in `pg_get_keywords()`.
     pub fn code(self) -> char {
@@ -48,7 +53,9 @@ impl Category {
 pub fn all() -> impl Iterator<Item = Keyword> {
     LIST.split_ascii_whitespace().map(|entry| {
         let (word, rest) = entry.split_once(':').expect("every entry has a colon");
-        let category = Category::ALL.into_iter().find(|category| rest.starts_with(category.code()));
+        let category = Category::ALL
+            .into_iter()
+            .find(|category| rest.starts_with(category.code()));
         Keyword {
             word,
             category: category.expect("every entry has a category"),

@@ -6,8 +6,8 @@ use sqlparser::ast as sql;
 use sqlparser::ast::{JoinConstraint, JoinOperator};
 use storage::Datum;
 
-use crate::parse::marker::Marker;
 use crate::bound::{Expr, ExprKind, JoinKind, OutputColumn, Rel};
+use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
@@ -306,11 +306,7 @@ impl Binder<'_> {
 /// The alias of a USING list, which the parser keeps as its last name (see `parse::marker`).
 fn using_alias(name: &sql::ObjectName) -> Option<&str> {
     match name.0.as_slice() {
-        [mark, alias]
-            if mark
-                .as_ident()
-                .is_some_and(|ident| Marker::UsingAlias.is(ident)) =>
-        {
+        [mark, alias] if mark.as_ident().is_some_and(|ident| Marker::UsingAlias.is(ident)) => {
             alias.as_ident().map(|ident| ident.value.as_str())
         }
         _ => None,

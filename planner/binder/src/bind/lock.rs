@@ -2,8 +2,8 @@
 
 use sqlparser::ast as sql;
 
-use crate::parse::marker::{LockStrength, Marker};
 use crate::bound::{ColumnId, Expr, ExprKind, LockWait, OutputColumn, Rel, RowLock, RowLockStrength};
+use crate::parse::marker::{LockStrength, Marker};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;

@@ -91,7 +91,11 @@ impl Source {
     /// The tokens that end at or before a position, and the others.
     fn tokens_around(&self, position: u32) -> Option<[&[Range<usize>]; 2]> {
         let (byte, tokens) = (self.byte(position)?, self.tokens());
-        Some(tokens.split_at(tokens.partition_point(|token| token.end <= byte)).into())
+        Some(
+            tokens
+                .split_at(tokens.partition_point(|token| token.end <= byte))
+                .into(),
+        )
     }
 
     fn is_spelled(&self, token: &Range<usize>, word: &str) -> bool {
@@ -133,13 +137,22 @@ impl Binder<'_> {
     /// Position of the first place where these words follow each other.
     pub(super) fn find_sequence(&self, words: &[&str]) -> Option<u32> {
         let mut windows = self.source.tokens().windows(words.len());
-        let found = windows.find(|window| window.iter().zip(words).all(|(token, word)| self.source.is_spelled(token, word)))?;
+        let found = windows.find(|window| {
+            window
+                .iter()
+                .zip(words)
+                .all(|(token, word)| self.source.is_spelled(token, word))
+        })?;
         Some(self.source.position_of_byte(found.first()?.start))
     }
 
     /// The syntax error of the last place where a word stands, spelled as it is there.
     pub(super) fn syntax_error_at(&self, word: &str) -> SqlError {
-        let found = self.source.tokens().iter().rfind(|token| self.source.is_spelled(token, word));
+        let found = self
+            .source
+            .tokens()
+            .iter()
+            .rfind(|token| self.source.is_spelled(token, word));
         let written = found.map_or(word, |token| &self.source.text[token.clone()]);
         let position = found.map(|lexeme| self.source.position_of_byte(lexeme.start));
         SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{written}\"")).at(position)

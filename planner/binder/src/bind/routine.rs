@@ -123,7 +123,10 @@ impl Binder<'_> {
         let [statement] = statements.as_slice() else {
             return Ok(None);
         };
-        if !matches!(statement.ast.tree(), Some(sql::Statement::Query(_))) || is_row(result.oid) || result.oid == oid::VOID {
+        if !matches!(statement.ast.tree(), Some(sql::Statement::Query(_)))
+            || is_row(result.oid)
+            || result.oid == oid::VOID
+        {
             return Ok(None);
         }
         let bound = self.bind_routine(routine, statement, None, None)?;
@@ -228,7 +231,9 @@ impl Binder<'_> {
         let statements = routine.statements()?;
         let query = match statements.as_slice() {
             [statement] => match statement.ast.tree() {
-                Some(sql::Statement::Query(query)) if query.with.is_none() && query.locks.is_empty() => (statement, query),
+                Some(sql::Statement::Query(query)) if query.with.is_none() && query.locks.is_empty() => {
+                    (statement, query)
+                }
                 _ => return Ok(None),
             },
             _ => return Ok(None),

@@ -2,8 +2,8 @@
 
 use sqlparser::ast as sql;
 
-use crate::parse::marker::{Exclusion, Marker};
 use crate::bound::{Expr, ExprKind, Frame, FrameBound, FrameExclusion, FrameUnits, WindowCall};
+use crate::parse::marker::{Exclusion, Marker};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 

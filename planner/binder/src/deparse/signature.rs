@@ -4,11 +4,11 @@ use std::fmt::Write as _;
 
 use super::expression;
 use super::objects::quote_ident;
-use crate::parse::marker::to_sql;
 use crate::Type;
 use crate::catalog::{ArgMode, Catalog, Routine, RoutineArg, RoutineBody};
 use crate::eval::SessionView;
 use crate::functions::{self, Function};
+use crate::parse::marker::to_sql;
 use crate::types::{format_type, oid, reg};
 use crate::{SqlError, SqlResult, SqlState};
 

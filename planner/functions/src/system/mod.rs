@@ -10,9 +10,9 @@ use storage::{Datum, Interval};
 
 use super::CallContext;
 use super::call::argument;
-use crate::types::keywords::{self, Category};
 use super::value::{Oid, TimestampTz};
 use crate::types::calendar::{self, MICROS_PER_SECOND};
+use crate::types::keywords::{self, Category};
 use crate::types::{self, Type, abbreviation, array, oid, reg, zone::Zone};
 use crate::{SqlError, SqlResult, SqlState};
 

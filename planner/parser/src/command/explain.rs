@@ -49,7 +49,9 @@ pub(crate) fn explain(reader: &mut Reader<'_>) -> SqlResult<Explain> {
     reader.expect("explain")?;
     // A query may begin with a parenthesis too.
     let starts_query = *reader.peek_at(1) == Token::LParen
-        || ["select", "table", "with"].iter().any(|word| reader.is_word_at(1, word))
+        || ["select", "table", "with"]
+            .iter()
+            .any(|word| reader.is_word_at(1, word))
         || reader.is_word_at(1, "values") && *reader.peek_at(2) == Token::LParen;
     let list = if starts_query { None } else { reader.maybe_list(option)? };
     let mut options = list.unwrap_or_default();
@@ -96,9 +98,13 @@ mod tests {
 
     #[test]
     fn both_spellings_give_options() {
-        let names = |text: &str| -> Vec<String> { explain_of(text).options.into_iter().map(|option| option.name).collect() };
+        let names =
+            |text: &str| -> Vec<String> { explain_of(text).options.into_iter().map(|option| option.name).collect() };
         assert_eq!(names("EXPLAIN ANALYSE VERBOSE TABLE t"), ["analyze", "verbose"]);
-        assert_eq!(names("EXPLAIN (ANALYZE, FORMAT JSON) (SELECT 1)"), ["analyze", "format"]);
+        assert_eq!(
+            names("EXPLAIN (ANALYZE, FORMAT JSON) (SELECT 1)"),
+            ["analyze", "format"]
+        );
         assert_eq!(names("EXPLAIN (SELECT 1) UNION SELECT 2"), [""; 0]);
         assert_eq!(names("EXPLAIN (VALUES (1))"), [""; 0]);
     }

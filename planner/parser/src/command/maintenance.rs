@@ -34,7 +34,11 @@ pub(super) fn maintain(reader: &mut Reader<'_>, tag: &'static str) -> SqlResult<
         };
         while reader.take_any(words).is_some() {}
     }
-    let tables = if reader.at_end() { Vec::new() } else { reader.list(table)? };
+    let tables = if reader.at_end() {
+        Vec::new()
+    } else {
+        reader.list(table)?
+    };
     Ok(Command::Maintain { tag, tables })
 }
 

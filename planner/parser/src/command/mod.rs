@@ -257,15 +257,27 @@ mod tests {
 
     #[test]
     fn only_the_first_word_makes_a_command() {
-        for text in ["select 1", "(select 1)", "/* begin */ insert into t values (1)", "create table begin ()"] {
-            assert!(!matches!(*parse_input(text).unwrap()[0].ast, Statement::Command(_)), "{text}");
+        for text in [
+            "select 1",
+            "(select 1)",
+            "/* begin */ insert into t values (1)",
+            "create table begin ()",
+        ] {
+            assert!(
+                !matches!(*parse_input(text).unwrap()[0].ast, Statement::Command(_)),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn statements_split_at_semicolons_outside_of_quotes_and_comments() {
         let texts = |text: &str| -> Vec<String> {
-            parse_input(text).unwrap().iter().map(|parsed| parsed.text.to_string()).collect()
+            parse_input(text)
+                .unwrap()
+                .iter()
+                .map(|parsed| parsed.text.to_string())
+                .collect()
         };
         assert_eq!(texts("select 1; ;\n-- a;b\nselect ';' ;"), ["select 1", "select ';'"]);
         assert_eq!(
@@ -277,10 +289,14 @@ mod tests {
 
     #[test]
     fn prepare_keeps_the_text_and_offset_of_its_statement() {
-        let Command::Prepare { name, types, statement } = ours("PREPARE é (int,\n numeric(5,2)[]) AS SELECT\n$1") else {
+        let Command::Prepare { name, types, statement } = ours("PREPARE é (int,\n numeric(5,2)[]) AS SELECT\n$1")
+        else {
             panic!()
         };
-        assert_eq!((name.as_str(), &*statement.text, statement.offset), ("é", "SELECT\n$1", 36));
+        assert_eq!(
+            (name.as_str(), &*statement.text, statement.offset),
+            ("é", "SELECT\n$1", 36)
+        );
         assert_eq!(types, ["int", "numeric(5,2)[]"]);
     }
 

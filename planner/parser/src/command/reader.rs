@@ -101,7 +101,11 @@ impl<'a> Reader<'a> {
 
     /// Demands a token.
     pub(crate) fn expect_token(&mut self, token: &Token) -> SqlResult<()> {
-        if self.take_token(token) { Ok(()) } else { Err(self.error()) }
+        if self.take_token(token) {
+            Ok(())
+        } else {
+            Err(self.error())
+        }
     }
 
     /// Demands that nothing comes next.
@@ -140,7 +144,11 @@ impl<'a> Reader<'a> {
 
     /// An identifier, or ALL as `None`.
     pub(crate) fn name_or_all(&mut self) -> SqlResult<Option<String>> {
-        if self.take("all") { Ok(None) } else { self.name().map(Some) }
+        if self.take("all") {
+            Ok(None)
+        } else {
+            self.name().map(Some)
+        }
     }
 
     /// The schema, if it is written, and the name of an object. A third part names the database, which can only be this one.
@@ -273,7 +281,9 @@ impl<'a> Reader<'a> {
 
     fn line(&self, at: Location) -> (usize, u32) {
         let lines = self.lines.get_or_init(|| {
-            let breaks = (1..).zip(self.text.char_indices()).filter(|(_, (_, found))| *found == '\n');
+            let breaks = (1..)
+                .zip(self.text.char_indices())
+                .filter(|(_, (_, found))| *found == '\n');
             let starts = breaks.map(|(characters, (byte, _))| (byte + 1, characters));
             std::iter::once((0, 0)).chain(starts).collect()
         });

@@ -262,10 +262,7 @@ mod tests {
 
     #[test]
     fn roles_and_transactions_are_their_own_commands() {
-        assert_eq!(
-            parse("set role none").unwrap(),
-            Command::SetRole(None, Scope::Session)
-        );
+        assert_eq!(parse("set role none").unwrap(), Command::SetRole(None, Scope::Session));
         assert_eq!(
             parse("set local role Ann").unwrap(),
             Command::SetRole(Some("ann".into()), Scope::Local)

@@ -163,14 +163,8 @@ mod tests {
 
     #[test]
     fn ends_of_transactions() {
-        assert_eq!(
-            parse("END WORK AND CHAIN").unwrap(),
-            Command::Commit { chain: true }
-        );
-        assert_eq!(
-            parse("abort and no chain").unwrap(),
-            Command::Rollback { chain: false }
-        );
+        assert_eq!(parse("END WORK AND CHAIN").unwrap(), Command::Commit { chain: true });
+        assert_eq!(parse("abort and no chain").unwrap(), Command::Rollback { chain: false });
         assert_eq!(
             parse("rollback work to savepoint \"S\"").unwrap(),
             Command::RollbackTo("S".into())

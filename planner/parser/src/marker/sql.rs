@@ -14,7 +14,9 @@ use crate::types::quote_ident;
 /// Prints a tree, or a stored text, as SQL without markers.
 pub fn to_sql(tree: &impl Display) -> String {
     let text = tree.to_string();
-    let Ok(lexemes) = lexer::tokenize(&text) else { return text };
+    let Ok(lexemes) = lexer::tokenize(&text) else {
+        return text;
+    };
     let mut editor = Editor {
         text: &text,
         lexemes: &lexemes,
@@ -125,7 +127,11 @@ impl Editor<'_> {
         self.replace_all(at, at + 1, words[0]);
         for (end, words) in ends.into_iter().zip(&words[1..]) {
             let is_comma = self.lexemes[end].token.token == Token::Comma;
-            let next = if is_comma { self.lexemes[end + 1].start } else { self.lexemes[end].end };
+            let next = if is_comma {
+                self.lexemes[end + 1].start
+            } else {
+                self.lexemes[end].end
+            };
             self.edits.push((self.lexemes[end].start..next, (*words).to_owned()));
         }
         Some(())
@@ -155,13 +161,21 @@ impl Editor<'_> {
                 Some(Marker::Lock(LockStrength::KeyShare)) => strength = "KEY SHARE",
                 _ => tables.push(self.name(at)?),
             }
-            if self.lexemes.get(at + 1).is_none_or(|next| next.token.token != Token::Period) {
+            if self
+                .lexemes
+                .get(at + 1)
+                .is_none_or(|next| next.token.token != Token::Period)
+            {
                 break;
             }
             at += 2;
         }
         let of = if tables.is_empty() { "" } else { " OF " };
-        self.replace_all(first.checked_sub(2)?, at, format!("{strength}{of}{}", tables.join(", ")));
+        self.replace_all(
+            first.checked_sub(2)?,
+            at,
+            format!("{strength}{of}{}", tables.join(", ")),
+        );
         Some(())
     }
 
@@ -184,7 +198,11 @@ impl Editor<'_> {
     fn cycle(&mut self, at: usize) -> Option<()> {
         let (mut by, select, [comma, close]) = self.with_item(at)?;
         let (path, mark) = (by.pop()?, by.pop()?);
-        self.replace_all(at.checked_sub(1)?, select, format!(" CYCLE {} SET {mark} TO", by.join(", ")));
+        self.replace_all(
+            at.checked_sub(1)?,
+            select,
+            format!(" CYCLE {} SET {mark} TO", by.join(", ")),
+        );
         self.replace(comma, " DEFAULT");
         self.replace(close, format!(" USING {path}"));
         Some(())

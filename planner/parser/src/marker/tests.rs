@@ -38,14 +38,22 @@ fn samples() -> Vec<(&'static str, &'static str, Vec<Marker>)> {
         base: Some("W".into()),
     };
     vec![
-        ("SELECT @ a", r#"SELECT "~prefix @"(a)"#, vec![Marker::Prefix("@".into())]),
+        (
+            "SELECT @ a",
+            r#"SELECT "~prefix @"(a)"#,
+            vec![Marker::Prefix("@".into())],
+        ),
         ("SELECT a = ANY (b)", r#"SELECT "~any ="(a, b)"#, vec![any]),
         (
             "SELECT a NOT BETWEEN SYMMETRIC 2 AND 1",
             r#"SELECT "~not between symmetric"(a, 2, 1)"#,
             vec![Marker::BetweenSymmetric { is_negated: true }],
         ),
-        ("SELECT f(VARIADIC a)", r#"SELECT f("~variadic"(a))"#, vec![Marker::Variadic]),
+        (
+            "SELECT f(VARIADIC a)",
+            r#"SELECT f("~variadic"(a))"#,
+            vec![Marker::Variadic],
+        ),
         ("SELECT (a).*", r#"SELECT (a)."~star""#, vec![Marker::Star]),
         ("SELECT 1 FROM ONLY t", r#"SELECT 1 FROM "~only".t"#, vec![Marker::Only]),
         (
@@ -99,7 +107,10 @@ fn the_stored_form_holds_only_names_when_a_client_writes_it() {
     for parsed in parsed {
         let (stored, markers) = read(&parsed);
         // A locking clause always has a strength.
-        assert!(matches!(markers[..], [] | [Marker::Lock(LockStrength::Share)]), "{stored:?}");
+        assert!(
+            matches!(markers[..], [] | [Marker::Lock(LockStrength::Share)]),
+            "{stored:?}"
+        );
         assert_eq!(read(&parse(&stored).unwrap()).1, markers, "{stored:?}");
     }
 }

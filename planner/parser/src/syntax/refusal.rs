@@ -1,11 +1,11 @@
 //! Turns a failure of the library into PostgreSQL 15's error. The library gives neither SQLSTATE nor hint, and version 18
 //! gives a position to some errors that have none in 15. `tests/psql/grammar.sql` records them from the real server.
 
+use super::library::Failure;
+use super::transcript::Transcript;
 use crate::errors::{error_near, position_at};
 use crate::lexer::Lexeme;
 use crate::too_deep;
-use super::library::Failure;
-use super::transcript::Transcript;
 use crate::{SqlError, SqlState};
 
 /// Parts of the messages whose SQLSTATE is not 42601.
@@ -116,7 +116,9 @@ impl Refusal {
         let says = |part: &str| wording.contains(part);
         let code = CODES.iter().find(|(part, _)| says(part));
         let has_position = !WITHOUT_POSITION.iter().copied().any(says);
-        let position = bytes.filter(|_| has_position).map(|bytes| position_at(text, bytes.start));
+        let position = bytes
+            .filter(|_| has_position)
+            .map(|bytes| position_at(text, bytes.start));
         let error = SqlError::new(code.map_or(SqlState::SYNTAX_ERROR, |(_, code)| *code), &self.message).at(position);
         match HINTS.iter().find(|(part, _)| says(part)) {
             Some((_, hint)) => error.hint(*hint),

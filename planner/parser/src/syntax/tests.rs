@@ -1,7 +1,7 @@
 //! Tests of the syntax check. Messages and positions are compared with PostgreSQL's in `tests/psql`.
 
-use crate::{lexer, parse_input};
 use crate::{SqlResult, SqlState};
+use crate::{lexer, parse_input};
 
 fn check(text: &str) -> SqlResult<()> {
     let (lexemes, malformed) = lexer::read(text, lexer::Origin::Client);
@@ -27,7 +27,10 @@ fn statements_are_refused_where_postgresql_stops() {
         ("SELECT a NOT IN (1), b NOT FROM t WHERE a NOT b", Some("NOT b")),
         ("SELECT a FROM t ORDER BY a NULLS FIRST, nulls", None),
         ("SELECT x::timestamp(3) with time zone -> 'a' #>> '{b}'", None),
-        ("SELECT 1 AS \"from\" WHERE $1 <= 1.5 AND U&'x' = b'1' AND c[1:2] != 3000000000", None),
+        (
+            "SELECT 1 AS \"from\" WHERE $1 <= 1.5 AND U&'x' = b'1' AND c[1:2] != 3000000000",
+            None,
+        ),
         ("COMMIT;", None),
         ("COMMIT COMMIT", Some("COMMIT")),
     ] {
@@ -38,7 +41,10 @@ fn statements_are_refused_where_postgresql_stops() {
 #[test]
 fn the_earlier_of_a_syntax_error_and_a_malformed_token_is_reported() {
     assert_eq!(rest("SELECT * FROM t WHERE a = 'open").as_deref(), Some("'open"));
-    assert_eq!(rest("SELECT * FROM WHERE a = 'open").as_deref(), Some("WHERE a = 'open"));
+    assert_eq!(
+        rest("SELECT * FROM WHERE a = 'open").as_deref(),
+        Some("WHERE a = 'open")
+    );
     assert_eq!(rest("COMMIT 'open").as_deref(), Some("'open"));
 }
 
@@ -59,7 +65,10 @@ fn clauses_of_later_versions_are_syntax_errors() {
         ("SELECT a IS JSON".to_owned(), Some("JSON")),
         ("SELECT json_object('a': 1)".to_owned(), Some(": 1)")),
         (format!("{merge} MATCHED THEN DELETE RETURNING *"), Some("RETURNING *")),
-        (format!("{merge} NOT MATCHED BY SOURCE THEN DELETE"), Some("BY SOURCE THEN DELETE")),
+        (
+            format!("{merge} NOT MATCHED BY SOURCE THEN DELETE"),
+            Some("BY SOURCE THEN DELETE"),
+        ),
         (format!("{merge} MATCHED AND u.returning THEN DELETE"), None),
         (format!("{merge} MATCHED THEN DELETE; DELETE FROM t RETURNING *"), None),
         ("SELECT merge INTO t FROM u".to_owned(), None),
@@ -74,10 +83,16 @@ fn errors_of_grammar_rules_have_their_sqlstate() {
         ("SELECT 1 LIMIT 1, 2", SqlState::SYNTAX_ERROR),
         ("SELECT 1::float(0)", SqlState::INVALID_PARAMETER_VALUE),
         ("SELECT f() OVER (ROWS 1 FOLLOWING)", SqlState::WINDOWING_ERROR),
-        ("CREATE AGGREGATE g (VARIADIC a int[] ORDER BY b int) (sfunc = f)", SqlState::FEATURE_NOT_SUPPORTED),
+        (
+            "CREATE AGGREGATE g (VARIADIC a int[] ORDER BY b int) (sfunc = f)",
+            SqlState::FEATURE_NOT_SUPPORTED,
+        ),
         ("CREATE ROLE none", SqlState::RESERVED_NAME),
         ("CREATE ROLE r \"frame start\"", SqlState::SYNTAX_ERROR),
-        ("CREATE TABLE t (a int REFERENCES u MATCH PARTIAL)", SqlState::FEATURE_NOT_SUPPORTED),
+        (
+            "CREATE TABLE t (a int REFERENCES u MATCH PARTIAL)",
+            SqlState::FEATURE_NOT_SUPPORTED,
+        ),
     ] {
         assert_eq!(check(text).unwrap_err().code(), code, "{text}");
     }
@@ -89,7 +104,10 @@ fn own_syntax_skips_the_check_of_its_statement_only() {
     let parsed = parse_input(&format!("SELECT 1; {own}; SELECT 2")).unwrap();
     assert_eq!(&*parsed[1].text, own);
     assert_eq!(rest(&format!("{own}; SELECT a b c")).as_deref(), Some("c"));
-    assert_eq!(rest("CREATE TABLE t (d jsonb, FOREIGN KEY ((d->>'a')) REFERENCES u)"), None);
+    assert_eq!(
+        rest("CREATE TABLE t (d jsonb, FOREIGN KEY ((d->>'a')) REFERENCES u)"),
+        None
+    );
     assert_eq!(rest("CREATE TABLE t (FOREIGN KEY ((d)").as_deref(), Some("(d)"));
 }
 
@@ -112,7 +130,10 @@ fn deep_input_does_not_overflow_a_small_stack() {
             let chain = |count: usize| format!("(SELECT 1 ORDER BY 1) ORDER BY 1{}", step.repeat(count));
             let error = check(&chain(100)).unwrap_err();
             assert_eq!(error.fields().message, "multiple ORDER BY clauses not allowed");
-            assert_eq!(check(&chain(200_000)).unwrap_err().code(), SqlState::STATEMENT_TOO_COMPLEX);
+            assert_eq!(
+                check(&chain(200_000)).unwrap_err().code(),
+                SqlState::STATEMENT_TOO_COMPLEX
+            );
         }
     });
     run.unwrap().join().unwrap();
