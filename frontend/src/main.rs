@@ -23,7 +23,7 @@ fn start() -> anyhow::Result<()> {
     let options = Options::read()?;
     log::start(match &options.command {
         Command::Start(start) => start.log_format,
-        Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) => LogFormat::Text,
+        Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) | Command::Completions { .. } => LogFormat::Text,
     });
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(Box::pin(async {
@@ -33,6 +33,7 @@ fn start() -> anyhow::Result<()> {
             Command::Node(tool) => frontend::tools::node::run(&tool).await,
             Command::Shard(tool) => frontend::tools::shard::run(&tool).await,
             Command::Cert(command) => frontend::tools::cert::run(&command),
+            Command::Completions { shell } => frontend::tools::completions::print(shell),
         }
     }));
     planner::threads::stop();

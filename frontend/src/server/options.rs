@@ -40,6 +40,11 @@ pub enum Command {
     Cert(Cert),
     /// Checks a data directory that no server uses: recovers it, and compares rows, index entries and records.
     Check(Check),
+    /// Prints the script by which a shell completes the commands and options of `cambium`.
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
 }
 
 /// Options of `cambium check`.
@@ -149,7 +154,7 @@ impl Options {
         let options = Options::parse_from(&arguments);
         let config = match &options.command {
             Command::Start(start) => start.config.as_ref(),
-            Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) => None,
+            Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) | Command::Completions { .. } => None,
         };
         match config {
             None => Ok(options),
