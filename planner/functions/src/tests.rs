@@ -3,7 +3,7 @@
 //! A line is `expression => result`. Expressions are SQL in a small form: typed literals (`'1'::int4`), calls, casts,
 //! operators from left to right, parentheses; set-returning calls give rows divided by ` ; `. An error is
 //! `!SQLSTATE message`, with DETAIL and HINT behind. `set name = value` changes a setting for the rest of the file. The
-//! results are recorded by `testscripts/record`, never by this program.
+//! results are recorded from PostgreSQL, never by this program.
 
 use std::fmt::Write;
 use std::sync::Arc;

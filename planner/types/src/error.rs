@@ -81,7 +81,7 @@ impl SqlError {
     /// 0A000 with a hint: what Cambium does not do yet is said, never ignored.
     pub fn unsupported(what: impl fmt::Display) -> Self {
         Self::new(SqlState::FEATURE_NOT_SUPPORTED, format!("{what} is not supported"))
-            .hint("See the compatibility page of the README for what Cambium supports.")
+            .hint("See docs/compatibility.md for what Cambium supports.")
     }
 
     /// Changes the primary message.
