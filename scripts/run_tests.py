@@ -138,6 +138,7 @@ def checks() -> list[Job]:
         Job("format", ["cargo", "fmt", "--all", "--check"]),
         Job("clippy", ["cargo", "clippy", *WORKSPACE, "--all-targets", "--quiet", "--", "-D", "warnings"]),
         Job("doc", ["env", "RUSTDOCFLAGS=-D warnings", "cargo", "doc", *WORKSPACE, "--no-deps", "--quiet"]),
+        Job("python", ["scripts/lint-python"]),
         Job("links", ["scripts/check-docs"]),
         Job("unused dependencies", [sys.executable, "scripts/unused_dependencies.py"]),
         Job("shellcheck", ["sh", "-c", shellcheck, "sh", *scripts]),
