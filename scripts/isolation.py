@@ -72,14 +72,24 @@ class Connection:
         return 0 if time.time() - self.since > BLOCKED_SECONDS else STEP_SECONDS_MAX
 
 
+def outcome(runner, lines, texts):
+    """How each step ends, whether or not it waited.
+
+    The runner leaves the mark of waiting on a step of several lines. A step may wait for a moment after another session's COMMIT
+    has returned, while the other shards release its locks, so that mark would make the score depend on timing.
+    """
+    unmarked = [line if line.startswith("step ") else line.removesuffix(" <waiting ...>") for line in lines]
+    return runner.outcome(unmarked, texts)
+
+
 def is_serial(runner, connection, database, spec, permutation, got, texts):
     """Whether a run in which all committed gives what some serial order gives."""
     owners = {step: session["name"] for session in spec["sessions"] for step, _ in session["steps"]}
     sessions = list(dict.fromkeys(owners[step] for step, _ in permutation))
-    ends = runner.outcome(got, texts)
+    ends = outcome(runner, got, texts)
     for order in itertools.permutations(sessions):
         serial = [(step, []) for session in order for step, _ in permutation if owners[step] == session]
-        if runner.outcome(runner.norm(runner.run_perm(connection, database, spec, serial)), texts) == ends:
+        if outcome(runner, runner.norm(runner.run_perm(connection, database, spec, serial)), texts) == ends:
             return True
     return False
 
@@ -129,8 +139,8 @@ def run_spec(name, options):
                 figures.unsafe.append(f"{name}: {key[22:]}\n     GOT  {' / '.join(got)}")
             continue
         figures.count += 1
-        ends = runner.outcome(got, texts)
-        is_good = ends in [runner.outcome(want, texts) for want in wanted]
+        ends = outcome(runner, got, texts)
+        is_good = ends in [outcome(runner, want, texts) for want in wanted]
         figures.good += is_good
         if not is_good:
             figures.misses.append(
