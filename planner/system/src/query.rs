@@ -499,7 +499,7 @@ impl Printer<'_> {
 
     fn columns(&mut self, alias: &sql::TableAlias) {
         let columns = alias.columns.iter().map(|column| match &column.data_type {
-            Some(data_type) => format!("{} {}", quote_ident(&column.name.value), to_sql(data_type)),
+            Some(data_type) => format!("{} {}", quote_ident(&column.name.value), type_name(data_type)),
             None => quote_ident(&column.name.value),
         });
         let columns: Vec<String> = columns.collect();
@@ -547,5 +547,14 @@ impl Printer<'_> {
         let holes = ["OVER (?)", "(…)", "?column?", "ROW("];
         let is_whole = |text: &String| !holes.iter().any(|hole| text.contains(hole));
         text.filter(is_whole).unwrap_or_else(|| to_sql(written))
+    }
+}
+
+/// A built-in type under its standard name, any other as it was written.
+fn type_name(data_type: &sql::DataType) -> String {
+    let written = to_sql(data_type);
+    match crate::types::parse_type(&written) {
+        Ok(Some(ty)) => crate::types::format_type(ty),
+        Ok(None) | Err(_) => written,
     }
 }
