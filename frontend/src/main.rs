@@ -23,7 +23,9 @@ fn start() -> anyhow::Result<()> {
     let options = Options::read()?;
     log::start(match &options.command {
         Command::Start(start) => start.log_format,
-        Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) | Command::Completions { .. } => LogFormat::Text,
+        Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) | Command::Completions { .. } => {
+            LogFormat::Text
+        }
     });
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(Box::pin(async {

@@ -41,7 +41,10 @@ pub struct Prepared {
 }
 
 /// What a prepared statement runs.
-#[allow(clippy::large_enum_variant, reason = "always behind an Arc, and nearly always the large variant")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "always behind an Arc, and nearly always the large variant"
+)]
 pub(crate) enum Plan {
     Data(DataStatement),
     Ddl(Parsed, Arc<Ddl>),

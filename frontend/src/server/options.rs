@@ -154,7 +154,11 @@ impl Options {
         let options = Options::parse_from(&arguments);
         let config = match &options.command {
             Command::Start(start) => start.config.as_ref(),
-            Command::Check(_) | Command::Node(_) | Command::Shard(_) | Command::Cert(_) | Command::Completions { .. } => None,
+            Command::Check(_)
+            | Command::Node(_)
+            | Command::Shard(_)
+            | Command::Cert(_)
+            | Command::Completions { .. } => None,
         };
         match config {
             None => Ok(options),
