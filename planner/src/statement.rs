@@ -188,7 +188,7 @@ impl Planner {
             executor: Executor::open(node, extensions).await?,
             plans: PlanCache::default(),
         });
-        planner_columnar::stage::serve(&planner);
+        planner_columnar::serve(&planner);
         // A node that was away, or is new, does not know everything yet.
         planner.newest_catalog().await?;
         // Temporary objects of sessions that a crash ended. Sessions of other nodes may be alive.

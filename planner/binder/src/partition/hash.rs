@@ -1,6 +1,6 @@
 //! The hash of a partition key. Its values are a stored format: they decide which partition holds a row.
 //!
-//! Each column is turned into bytes and hashed with [`Lookup3`]. For integers, dates and times, text, oid, uuid, bytea and
+//! Each column is turned into bytes and hashed with `Lookup3`. For integers, dates and times, text, oid, uuid, bytea and
 //! boolean the result is PostgreSQL's, so that its dumps load partition by partition. Other types hash their key encoding,
 //! which is equal for equal values: their rows may be in other partitions than PostgreSQL's.
 

@@ -146,7 +146,7 @@ impl StoredVersion {
         }
     }
 
-    /// Appends those operations of a delta whose column and steps are wanted (see [`decode_operations_where`]).
+    /// Appends those operations of a delta whose column and steps are wanted (see `decode_operations_where`).
     ///
     /// # Errors
     /// [`StorageError::Corrupted`]
