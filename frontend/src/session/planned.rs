@@ -191,7 +191,7 @@ impl Session {
             let Some(mark) = mark else { return result };
             match result {
                 Err(error) if error.code() == SqlState::SERIALIZATION_FAILURE => {
-                    if !Box::pin(self.go_back(mark)).await {
+                    if is_moved_row(&error) || !Box::pin(self.go_back(mark)).await {
                         return Err(error);
                     }
                 }
@@ -392,4 +392,10 @@ fn query_writes(query: &ast::Query) -> Option<&'static str> {
     of_body(&query.body)
         .or(in_with)
         .or_else(|| (!query.locks.is_empty()).then_some("SELECT FOR UPDATE"))
+}
+
+/// Whether a statement failed on a row that went to another partition. No schema change causes that, so planning again would
+/// only hide the error whenever some unrelated DDL happened to commit meanwhile.
+fn is_moved_row(error: &SqlError) -> bool {
+    error.fields().message == planner::modify::writer::moved_away().fields().message
 }

@@ -270,3 +270,30 @@ async fn postgresql_does_the_same() -> Result<()> {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_row_that_moved_to_another_partition_is_reported_despite_unrelated_ddl() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = tests::Server::start(&directory.path().join("data"))?;
+    let steps = [
+        (0, "CREATE TABLE p (k int) PARTITION BY LIST (k)"),
+        (0, "CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1)"),
+        (0, "CREATE TABLE p2 PARTITION OF p DEFAULT"),
+        (0, "INSERT INTO p VALUES (1)"),
+        (0, "BEGIN"),
+        (1, "BEGIN"),
+        (0, "UPDATE p SET k = 2 WHERE k = 1"),
+        (1, "UPDATE p SET k = 3 WHERE k = 1"),
+        (2, "CREATE TABLE unrelated ()"),
+        (0, "COMMIT"),
+    ];
+    let steps = steps.map(|(session, sql)| (session, sql.to_owned()));
+    let clients = vec![
+        server.connect().await?,
+        server.connect().await?,
+        server.connect().await?,
+    ];
+    let steps = tests::interleaving::run(clients, &server.connect().await?, &steps).await?;
+    assert_eq!(steps[7].error.as_deref(), Some("40001"), "{steps:?}");
+    Ok(())
+}
