@@ -75,7 +75,7 @@ class Connection:
 def outcome(runner, lines, texts):
     """How each step ends, whether or not it waited.
 
-    The runner leaves the mark of waiting on a step of several lines. A step may wait for a moment after another session's COMMIT
+    The runner leaves the mark of waiting on a step of several lines. A step could wait for a moment after another session's COMMIT
     has returned, while the other shards release its locks, so that mark would make the score depend on timing.
     """
     unmarked = [line if line.startswith("step ") else line.removesuffix(" <waiting ...>") for line in lines]

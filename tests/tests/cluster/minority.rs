@@ -67,6 +67,7 @@ async fn commit_without_a_quorum() -> Result<[Duration; 2]> {
     for other in &others {
         cluster.resume(*other)?;
     }
+    cluster.settle().await?;
     for (client, told, id) in [(&hasty, hasty_told, 1), (&patient, patient_told, 2)] {
         let error = told
             .with_context(|| format!("client {id} was not answered"))?
@@ -80,9 +81,26 @@ async fn commit_without_a_quorum() -> Result<[Duration; 2]> {
         let hint = error.as_db_error().and_then(|told| told.hint()).context("no hint")?;
         let number = hint.split('\'').nth(1).context("no number")?;
         client.batch_execute("SET statement_timeout = 0").await?;
-        let ask = format!("SELECT pg_xact_status('{number}'), EXISTS (SELECT FROM t WHERE id = {id})");
-        let row = client.query_one(&ask, &[]).await?;
-        let (status, exists): (Option<String>, bool) = (row.get(0), row.get(1));
+        // The commit is in progress until the resumed nodes have settled it one way or the other.
+        let ask = format!("SELECT pg_xact_status('{number}')");
+        let settled = async {
+            loop {
+                let status: Option<String> = match client.query_one(&ask, &[]).await {
+                    // The election may not be over yet.
+                    Err(error) if error.code() == Some(&SqlState::CANNOT_CONNECT_NOW) => Some("in progress".into()),
+                    row => row?.get(0),
+                };
+                if status.as_deref() != Some("in progress") {
+                    return anyhow::Ok(status);
+                }
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        let status = timeout(PATIENCE, settled)
+            .await
+            .context("the commit stays in progress")??;
+        let look = format!("SELECT EXISTS (SELECT FROM t WHERE id = {id})");
+        let exists: bool = client.query_one(&look, &[]).await?.get(0);
         ensure!(
             matches!(
                 (status.as_deref(), exists),

@@ -298,16 +298,32 @@ async fn shared_queries_give_what_one_node_gives() -> Result<()> {
 
     // Who has seen the first rows is told that others are lost, outside of a transaction too: run again, the query would give
     // them in another order.
-    cluster.restart(3).await?;
-    cluster.settle().await?;
-    let (simple, extended) = (cluster.connect(1).await?, cluster.connect(1).await?);
-    let mut simple = pin!(simple.simple_query_raw(LARGE).await?);
-    let mut extended = pin!(extended.query_raw(LARGE, std::iter::empty::<i32>()).await?);
-    ensure!(simple.try_next().await?.is_some() && extended.try_next().await?.is_some());
-    cluster.kill(3)?;
-    for (count, end) in [drain(simple).await, drain(extended).await] {
-        let is_told = end.as_ref().and_then(Error::code) == Some(&SqlState::T_R_SERIALIZATION_FAILURE);
-        ensure!(is_told, "{count} rows more, and then {end:?}");
+    // A node that has just come back may be given no share of a query. That one must then be complete, and it is tried again.
+    let mut is_told = [false; 2];
+    for attempt in 1.. {
+        cluster.restart(3).await?;
+        cluster.settle().await?;
+        let (simple, extended) = (cluster.connect(1).await?, cluster.connect(1).await?);
+        let mut simple = pin!(simple.simple_query_raw(LARGE).await?);
+        let mut extended = pin!(extended.query_raw(LARGE, std::iter::empty::<i32>()).await?);
+        ensure!(simple.try_next().await?.is_some() && extended.try_next().await?.is_some());
+        cluster.kill(3)?;
+        // The simple protocol has a description and a tag among its messages; one message of each was read above.
+        let ends = [(drain(simple).await, 1), (drain(extended).await, -1)];
+        for (((count, end), surplus), is_told) in ends.into_iter().zip(&mut is_told) {
+            if let Some(error) = end {
+                ensure!(error.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE), "{error:?}");
+                *is_told = true;
+            } else {
+                let total = answer(&first, &format!("SELECT count(*) FROM ({LARGE}) AS large")).await?;
+                let rows = i64::try_from(count)? - surplus;
+                ensure!(total == [rows.to_string()], "{rows} rows of {total:?}, and no error");
+            }
+        }
+        if is_told == [true; 2] {
+            break;
+        }
+        ensure!(attempt < 6, "the node never had a share of both queries: {is_told:?}");
     }
     cluster.finish().await
 }
