@@ -27,7 +27,7 @@ CORES = min(len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") els
 WORKSPACE = ["--workspace", "--locked", "--offline"]
 SUITES = ["own", "cluster", "sqlite", "json", "jsonpath", "datafusion", "risingwave", "isolation", "regress"]
 # Jobs with clusters, in the order in which they start.
-CLUSTERS = ["tests/soak", "tests/cluster", "txn", "consensus", "frontend/sessions", "suite isolation", "suite cluster"]
+CLUSTERS = ["tests/soak", "tests/cluster", "txn", "consensus", "frontend/sessions", "suite isolation", "suite cluster", "console"]
 # Long jobs start first, so that the last ones to end are short.
 LONGEST = ["clippy", "suite regress", "suite sqlite", "txn/verification", "simulation/simulation", "tests/durability", "doc"]
 
@@ -139,6 +139,9 @@ def checks() -> list[Job]:
         Job("clippy", ["cargo", "clippy", *WORKSPACE, "--all-targets", "--quiet", "--", "-D", "warnings"]),
         Job("doc", ["env", "RUSTDOCFLAGS=-D warnings", "cargo", "doc", *WORKSPACE, "--no-deps", "--quiet"]),
         Job("python", ["scripts/lint-python"]),
+        Job("console", ["scripts/console", "test"]),
+        Job("console lint", ["scripts/console", "lint"]),
+        Job("console types", ["scripts/console", "types"]),
         Job("links", ["scripts/check-docs"]),
         Job("unused dependencies", [sys.executable, "scripts/unused_dependencies.py"]),
         Job("shellcheck", ["sh", "-c", shellcheck, "sh", *scripts]),

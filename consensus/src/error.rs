@@ -46,6 +46,12 @@ pub enum ConsensusError {
     /// The group, or the node, is configured in a way that cannot work.
     #[error("{0}")]
     Configuration(String),
+    /// The leader lacks entries that are committed here. The node must stop: its directory may be their only copy.
+    #[error(
+        "shard {0} has diverged: its leader lacks commits that this node has, because another node lost data unnoticed. To \
+         keep this node's history, run `cambium recover` here; to keep the leader's, empty this node's data directory"
+    )]
+    Diverged(u64),
     /// Storage failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
@@ -66,6 +72,7 @@ impl ConsensusError {
             | ConsensusError::Stopped
             | ConsensusError::Membership(_)
             | ConsensusError::NoSuchGroup(_)
+            | ConsensusError::Diverged(_)
             | ConsensusError::Configuration(_) => false,
         }
     }
@@ -80,7 +87,7 @@ impl ConsensusError {
 pub(crate) fn to_io(error: EngineError) -> std::io::Error {
     let kind = match error {
         EngineError::NoSpace(_) => std::io::ErrorKind::StorageFull,
-        EngineError::Corrupted(_) => std::io::ErrorKind::InvalidData,
+        EngineError::Corrupted(_) | EngineError::Damaged { .. } => std::io::ErrorKind::InvalidData,
         EngineError::InUse { .. }
         | EngineError::NewerFormat { .. }
         | EngineError::NotADataDirectory { .. }

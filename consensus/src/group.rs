@@ -109,10 +109,11 @@ pub struct Group {
     pub(crate) shared: Arc<Shared>,
     pub(crate) log: Arc<GroupLog>,
     engine: Arc<Engine>,
-    proposed_bytes: Arc<AtomicUsize>,
+    pub(crate) proposed_bytes: Arc<AtomicUsize>,
     refusals: watch::Sender<u64>,
     /// Nobody gets this node's vote until then, itself included (C4).
-    refuse_votes_until: Option<Instant>,
+    pub(crate) refuse_votes_until: Option<Instant>,
+    pub(crate) catch_up: crate::catch_up::Target,
     /// A snapshot being received.
     pub(crate) incoming: tokio::sync::Mutex<Incoming>,
     /// Beside it: that one is locked while a piece is written, and while the whole is installed.
@@ -147,6 +148,7 @@ impl Group {
             proposed_bytes: Arc::default(),
             refusals: watch::Sender::new(0),
             refuse_votes_until,
+            catch_up: Arc::default(),
             incoming,
             received: Mutex::default(),
             tasks,
@@ -281,6 +283,11 @@ impl Group {
     /// As [`is_lease_open`](Self::is_lease_open), and this node leads in `term`.
     pub fn is_lease_open_in(&self, term: u64) -> bool {
         self.shared.is_lease_open_in(term)
+    }
+
+    /// Whether this node is transferring leadership, or has done so in this term: it reads and proposes nothing.
+    pub fn is_given_away(&self) -> bool {
+        self.shared.is_given_away()
     }
 
     /// Whether this node leads and is the only voter.
@@ -446,7 +453,10 @@ impl Group {
     }
 
     /// Waits until a replica has all that was proposed here before the call, on its device.
-    async fn wait_matched(&self, node: NodeId) -> Result<(), ConsensusError> {
+    ///
+    /// # Errors
+    /// [`ConsensusError::Lagging`] if that takes too long for it to take over as leader.
+    pub async fn wait_matched(&self, node: NodeId) -> Result<(), ConsensusError> {
         let matched = async {
             // Answered behind all proposals that are queued.
             let last = self.raft.with_raft_state(|state| state.log_ids.last().copied());
@@ -468,7 +478,7 @@ impl Group {
     /// # Errors
     /// The group has stopped.
     pub async fn campaign(&self) -> Result<(), ConsensusError> {
-        if self.owes_lease() {
+        if self.owes_lease() || self.is_catching_up() {
             return Ok(());
         }
         self.raft.trigger().elect(true).await.map_err(|fatal| self.fatal(fatal))

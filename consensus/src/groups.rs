@@ -11,6 +11,7 @@ use openraft::type_config::TypeConfigExt;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::RwLock;
 use storage::{Engine, EngineError};
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -19,8 +20,9 @@ use crate::group::{Group, GroupRaft};
 use crate::leadership::Shared;
 use crate::log::{GroupLog, LogStore, LogWriter};
 use crate::machine::{Machine, StateMachine, elsewhere};
-use crate::network::Network;
+use crate::network::{ELECTIONS, Network, TRANSFERS};
 use crate::snapshot::SnapshotData;
+use crate::threads::{self, Placement};
 use crate::transport::{Request, Response, Service, ServiceId, SnapshotPiece, Transport, TransportError};
 use crate::types::{Copied, GroupId, NodeId, TypeConfig};
 
@@ -29,6 +31,10 @@ const NODE_KEY: &[u8] = b"node";
 
 /// How few entries a new replica may lack for [`Group::add_learner`] to return.
 const LACKING_MAX: u64 = 64;
+
+/// Batches of committed entries that may wait to be applied. When they are so many, openraft's core waits too, and sends no
+/// heartbeats. A batch is a few words, and the queue takes memory only as it fills.
+const UNAPPLIED_BATCHES_MAX: u64 = 1 << 24;
 
 /// Called once when storage fails: the node should stop.
 pub type FatalHandler = Arc<dyn Fn(ConsensusError) + Send + Sync>;
@@ -44,10 +50,14 @@ pub struct GroupsOptions {
     pub election_min: Duration,
     /// Greatest such time; also the length of openraft's leader lease.
     pub election_max: Duration,
+    /// The least `election_max` that another node may have, where nodes can differ.
+    pub peer_election_max: Option<Duration>,
     /// Bytes of log of a group after which a snapshot is taken; they stay until the next one is.
     pub snapshot_bytes: usize,
     /// Told when storage fails.
     pub on_fatal: FatalHandler,
+    /// Says which messages and records may be used.
+    pub version: Arc<crate::ClusterVersion>,
 }
 
 impl Default for GroupsOptions {
@@ -57,9 +67,18 @@ impl Default for GroupsOptions {
             heartbeat: Duration::from_millis(150),
             election_min: Duration::from_millis(400),
             election_max: Duration::from_millis(800),
+            peer_election_max: None,
             snapshot_bytes: 64 << 20,
             on_fatal: Arc::new(|error| tracing::error!(%error, "storage failed")),
+            version: crate::ClusterVersion::newest(),
         }
+    }
+}
+
+impl GroupsOptions {
+    /// How long every voter refuses votes after it has answered this node: what a lease is cut from (C4).
+    pub(crate) fn lease(&self) -> Duration {
+        self.election_max.min(self.peer_election_max.unwrap_or(Duration::MAX))
     }
 }
 
@@ -74,13 +93,23 @@ pub enum Members {
     Unknown,
 }
 
+/// A group that is open here.
+struct Open {
+    group: Arc<Group>,
+    placement: Arc<Placement>,
+    /// Held by an append until it has its place in openraft's queue, so that none overtakes one that waits for storage (C6).
+    append_order: tokio::sync::Mutex<()>,
+}
+
 /// The Raft groups of a node.
 pub struct Groups {
     engine: Arc<Engine>,
     writer: Arc<LogWriter>,
     transport: Arc<dyn Transport>,
     options: GroupsOptions,
-    groups: RwLock<HashMap<GroupId, Arc<Group>>>,
+    groups: RwLock<HashMap<GroupId, Arc<Open>>>,
+    /// The session threads, where services answer.
+    sessions: Option<Handle>,
     /// Who answers other nodes' questions that are not about a group.
     services: RwLock<HashMap<ServiceId, Arc<dyn Service>>>,
 }
@@ -107,12 +136,16 @@ impl Groups {
         let on_log_fatal: crate::log::writer::FatalHandler = Arc::new(move |error| on_fatal(error.into()));
         let writer = LogWriter::start(engine.clone(), on_log_fatal)?;
         let groups = RwLock::new(HashMap::new());
+        for counter in [ELECTIONS, TRANSFERS] {
+            metrics::counter!(counter).increment(0);
+        }
         Ok(Arc::new(Groups {
             engine,
             writer,
             transport,
             options,
             groups,
+            sessions: Handle::try_current().ok(),
             services: RwLock::default(),
         }))
     }
@@ -134,6 +167,11 @@ impl Groups {
         self.options.node
     }
 
+    /// The cluster version.
+    pub fn version(&self) -> &Arc<crate::ClusterVersion> {
+        &self.options.version
+    }
+
     /// The engine below.
     pub fn engine(&self) -> &Arc<Engine> {
         &self.engine
@@ -141,7 +179,7 @@ impl Groups {
 
     /// An open group.
     pub fn group(&self, id: GroupId) -> Option<Arc<Group>> {
-        self.groups.read().get(&id).cloned()
+        self.groups.read().get(&id).map(|open| open.group.clone())
     }
 
     /// The way to other nodes.
@@ -160,9 +198,14 @@ impl Groups {
     /// The service does not answer here yet, or any more; or what it says.
     pub async fn answer(&self, from: NodeId, id: ServiceId, body: Bytes) -> Result<Bytes, TransportError> {
         let service = self.services.read().get(&id).cloned();
-        let service =
-            service.ok_or_else(|| TransportError::Unreachable(format!("service {id} does not answer here")))?;
-        service.answer(from, body).await
+        let service = service.ok_or_else(|| TransportError::no_service(id))?;
+        match &self.sessions {
+            Some(sessions) if threads::is_raft_thread() && !service.is_nonblocking() => {
+                let answered = threads::run_on(sessions, async move { service.answer(from, body).await }).await;
+                answered.map_err(|error| TransportError::Unreachable(error.to_string()))?
+            }
+            Some(_) | None => service.answer(from, body).await,
+        }
     }
 
     fn config(&self, may_elect: bool) -> Result<Arc<Config>, ConsensusError> {
@@ -179,6 +222,7 @@ impl Groups {
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: LACKING_MAX,
+            state_machine_channel_size: Some(UNAPPLIED_BATCHES_MAX),
             ..Config::default()
         };
         let config = config
@@ -199,7 +243,7 @@ impl Groups {
         members: Members,
     ) -> Result<Arc<Group>, ConsensusError> {
         let node = self.options.node;
-        let shared = Arc::new(Shared::new(node, self.options.election_max));
+        let shared = Arc::new(Shared::new(node, self.options.lease()));
         let (alive, released) = mpsc::channel(1);
         let log = GroupLog::open(id, self.writer.clone(), self.options.snapshot_bytes)?;
         let state = StateMachine::open(id, self.engine.clone(), machine, shared.clone(), Some(alive.clone()))?;
@@ -207,14 +251,25 @@ impl Groups {
         let refuse_votes_until = log.vote().map(|_| Instant::now() + self.options.election_max);
         let network = Network::new(id, self.engine.clone(), self.transport.clone(), shared.clone());
         let store = LogStore::new(log.clone(), Some(alive));
-        let config = self.config(refuse_votes_until.is_none())?;
-        let raft: GroupRaft = match GroupRaft::new(node, config, network, store, state).await {
+        let catch_up = crate::catch_up::load(&self.engine, id)?;
+        let is_behind = log.ends().1.map_or(0, |last| last.index) < catch_up;
+        let config = self.config(refuse_votes_until.is_none() && !is_behind)?;
+        let placement = Placement::new();
+        let raft: GroupRaft = match placement
+            .scope(GroupRaft::new(node, config, network, store, state))
+            .await
+        {
             Ok(raft) => raft,
             Err(error) => return Err(open_error(&shared, error)),
         };
         initialize(&raft, node, &members).await?;
-        let group = Group::new(id, raft, shared, log, self.engine.clone(), refuse_votes_until, released);
-        if group.voters() == BTreeSet::from([node]) {
+        let group = {
+            // Its tasks open and close the lease.
+            let _entered = threads::enter();
+            Group::new(id, raft, shared, log, self.engine.clone(), refuse_votes_until, released)
+        };
+        *group.catch_up.lock() = catch_up;
+        if group.voters() == BTreeSet::from([node]) && !group.is_catching_up() {
             // Nobody else can be elected: there is nothing to wait for.
             group.raft.runtime_config().elect(true);
             group
@@ -225,9 +280,16 @@ impl Groups {
                 .map_err(|_| ConsensusError::Stopped)?;
         } else if let Some(until) = refuse_votes_until {
             self.elect_after(&group, until);
+        } else if is_behind {
+            group.elect_when_caught_up(Instant::now());
         }
         self.watch_failure(&group);
-        self.groups.write().insert(id, group.clone());
+        let open = Open {
+            group: group.clone(),
+            placement,
+            append_order: tokio::sync::Mutex::default(),
+        };
+        self.groups.write().insert(id, Arc::new(open));
         Ok(group)
     }
 
@@ -235,12 +297,7 @@ impl Groups {
     /// started together do so at different moments: who asks in the same one gets no votes.
     fn elect_after(&self, group: &Group, until: Instant) {
         let spread = self.options.election_max.saturating_sub(self.options.election_min);
-        let until = until + spread.mul_f64(rand::random());
-        let raft = group.raft.clone();
-        group.own(tokio::spawn(async move {
-            tokio::time::sleep_until(until).await;
-            raft.runtime_config().elect(true);
-        }));
+        group.elect_when_caught_up(until + spread.mul_f64(rand::random()));
     }
 
     /// Tells the fatal handler if applying fails, or the group stops without having been asked to (openraft has panicked): the
@@ -269,13 +326,31 @@ impl Groups {
     /// # Errors
     /// The group is not open here, or has stopped.
     pub async fn handle(&self, id: GroupId, request: Request) -> Result<Response, TransportError> {
-        let group = self
-            .group(id)
-            .ok_or_else(|| TransportError::Unreachable(format!("no group {id} here")))?;
+        let open = self.groups.read().get(&id).cloned();
+        let open = open.ok_or_else(|| TransportError::Unreachable(format!("no group {id} here")))?;
+        let group = &open.group;
+        open.placement.isolate();
         let stopped = |error: &dyn std::fmt::Display| TransportError::Unreachable(error.to_string());
+        if let Request::Append(append) | Request::Heartbeat(append) = &request
+            && group.has_diverged_from(append)
+        {
+            let error = ConsensusError::Diverged(id.0);
+            (self.options.on_fatal)(error.clone());
+            return Err(stopped(&error));
+        }
         match request {
             Request::Append(request) => {
-                let response = group.raft.append_entries(request).await;
+                // Unconstrained: tokio's budget would make either step look as if it waited.
+                let in_order = tokio::task::unconstrained(open.append_order.lock()).await;
+                let begun = group.maybe_begin_catch_up(&request).await;
+                begun.map_err(|error| stopped(&error))?;
+                let mut append = std::pin::pin!(group.raft.append_entries(request));
+                let at_once = tokio::task::unconstrained(append.as_mut()).now_or_never();
+                drop(in_order);
+                let response = match at_once {
+                    Some(response) => response,
+                    None => append.await,
+                };
                 Ok(Response::Append(response.map_err(|error| stopped(&error))?))
             }
             Request::Heartbeat(request) => {
@@ -332,9 +407,9 @@ impl Groups {
     /// # Errors
     /// Storage failed; calling it again finishes.
     pub async fn remove_group(&self, id: GroupId) -> Result<(), ConsensusError> {
-        let group = self.groups.write().remove(&id);
-        if let Some(group) = group {
-            group.shutdown().await;
+        let open = self.groups.write().remove(&id);
+        if let Some(open) = open {
+            open.group.shutdown().await;
         }
         let (done, receiver) = oneshot::channel();
         // Through the writer: whatever it still has queued of the group comes first.
@@ -365,7 +440,12 @@ impl Groups {
     /// Flushing failed; the log is durable all the same.
     pub async fn shutdown(&self, flush: bool) -> Result<(), ConsensusError> {
         drop(std::mem::take(&mut *self.services.write()));
-        let groups: Vec<Arc<Group>> = self.groups.write().drain().map(|(_, group)| group).collect();
+        let groups: Vec<Arc<Group>> = self
+            .groups
+            .write()
+            .drain()
+            .map(|(_, open)| open.group.clone())
+            .collect();
         for group in &groups {
             group.shutdown().await;
         }

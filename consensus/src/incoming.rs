@@ -85,13 +85,22 @@ impl Incoming {
         self.transfer.as_ref().map_or(0, |transfer| transfer.received_bytes)
     }
 
-    /// All files, once as many as were sent are here and durable.
+    /// All files, once as many as were sent are here, durable and verified.
     ///
     /// # Errors
     /// As [`Self::write`].
     pub(crate) async fn finish(&mut self, transfer: u64, file_count: u32) -> Result<SnapshotFiles, TransportError> {
         let current = self.transfer(transfer, file_count == 0)?;
         current.sync().await?;
+        let (paths, engine) = (current.files.files.clone(), self.engine.clone());
+        let verified = blocking(move || Ok(engine.verify_files(&paths))).await?;
+        if let Err(error) = verified {
+            tracing::warn!(group = %self.group, %error, "a received snapshot is rejected");
+            self.transfer = None;
+            return Err(TransportError::Failed(format!(
+                "the snapshot cannot be verified: {error}"
+            )));
+        }
         match self.transfer.take() {
             Some(whole) if whole.files.files.len() == file_count as usize => Ok(whole.files),
             _ => Err(TransportError::Failed("a file of the snapshot is missing".into())),

@@ -27,7 +27,7 @@
 //!   their family before openraft may purge ([`snapshot`]); the committed id is saved ([`log`]), so a restart replays.
 //! - **C3** One writer, one sync per round for all groups, in call order, callbacks after the sync ([`log::writer`]).
 //! - **C4** A restarted leader does not lead again in its old term; a restarted voter refuses its vote for a lease, to itself too;
-//!   a lease is 80 % of openraft's, and void for the rest of the term once leadership was given away; a leader serves after its
+//!   a lease is 80 % of the least that a voter grants ([`timing`]), and void for the rest of the term once leadership was given away; a leader serves after its
 //!   first entry is applied; `pre_vote` and `transfer_leader` are real ([`groups`], [`leadership`], [`network`]).
 //! - **C5** A snapshot is a RocksDB snapshot; files are written when a follower needs them, installed into a new family that
 //!   becomes current in one synced write; taken after so many bytes of log, which stay until the next one is. A full device is
@@ -35,11 +35,13 @@
 //! - **C6** Requests of one group to one node arrive in the order they were made; several are in flight. Between processes
 //!   they are frames of one stream ([`rpc`]).
 
+mod catch_up;
 pub mod digest;
 pub mod error;
 pub mod gossip;
 pub mod group;
 pub mod groups;
+mod history;
 mod incoming;
 pub mod leadership;
 pub mod log;
@@ -47,11 +49,16 @@ pub mod machine;
 pub mod members;
 pub mod network;
 pub mod reconcile;
+pub mod recover;
 pub mod ring;
 pub mod rpc;
 pub mod snapshot;
+mod space;
+pub mod threads;
+pub mod timing;
 pub mod transport;
 pub mod types;
+pub mod version;
 
 #[cfg(test)]
 mod golden_bytes;
@@ -63,9 +70,12 @@ pub use error::ConsensusError;
 pub use gossip::Gossip;
 pub use group::{Applied, COMMAND_BYTES_MAX, Group, Proposal};
 pub use groups::{Groups, GroupsOptions, Members};
+pub use history::LogPosition;
 pub use leadership::{Leadership, Role};
 pub use machine::{CommandEntry, Machine, aside, elsewhere, found, is_new_born, is_single_threaded};
 pub use members::Membership;
 pub use rpc::{Rpc, RpcOptions};
+pub use timing::Timing;
 pub use transport::{LocalTransport, Request, Response, Service, ServiceId, Transport, TransportError};
 pub use types::{Copied, GroupId, NodeId, OnQueued};
+pub use version::{ClusterVersion, Version};

@@ -27,13 +27,14 @@ use crate::error::to_io;
 use crate::leadership::Shared;
 use crate::log::codec;
 use crate::snapshot::{SnapshotBuilder, SnapshotData};
+use crate::threads::stay_on_session_threads;
 use crate::types::{Entry, GroupId, LogId, Payload, Reply, SnapshotMeta, StoredMembership, TypeConfig, log_id};
 
 /// Keys of a shard's family that begin with this byte are ours; see `storage/FORMAT.md`.
 pub const SPACE_CONSENSUS: u8 = 0;
 
-const APPLIED_KEY: &[u8] = b"\0applied";
-const MEMBERSHIP_KEY: &[u8] = b"\0membership";
+pub(crate) const APPLIED_KEY: &[u8] = b"\0applied";
+pub(crate) const MEMBERSHIP_KEY: &[u8] = b"\0membership";
 
 /// How long applying waits before it tries a full device again.
 const FULL_DEVICE_RETRY: Duration = Duration::from_millis(200);
@@ -83,8 +84,17 @@ pub trait Machine: Send + Sync + 'static {
 /// # Errors
 /// The parent's membership cannot be read.
 pub fn found(parent: &View, family: &Family, batch: &mut Batch) -> Result<(), EngineError> {
+    found_with(read_membership(parent)?.membership().clone(), family, batch)
+}
+
+/// As [`found`], with these members.
+pub(crate) fn found_with(
+    members: openraft::Membership<crate::NodeId, openraft::EmptyNode>,
+    family: &Family,
+    batch: &mut Batch,
+) -> Result<(), EngineError> {
     let first = log_id(0, 0);
-    let membership = StoredMembership::new(Some(first), read_membership(parent)?.membership().clone());
+    let membership = StoredMembership::new(Some(first), members);
     let encoded = postcard::to_stdvec(&membership)
         .map_err(|error| EngineError::Corrupted(format!("membership cannot be encoded: {error}")))?;
     batch.put(family, APPLIED_KEY, &codec::encode_log_id(&first));
@@ -218,20 +228,29 @@ impl StateMachine {
         batch.put(&self.family, APPLIED_KEY, &codec::encode_log_id(&entry.log_id));
         // The machine is asked once: it may remember that it was.
         let data = batch.data();
-        let mut result = self.engine.write(batch, Durability::Replayed);
-        let mut is_reported = false;
-        while let Err(error) = &result {
-            if !error.is_retryable() {
-                return Err(error.clone());
-            }
-            if !std::mem::replace(&mut is_reported, true) {
-                tracing::error!(group = %self.group, %error, "applying waits for space on the device");
-            }
-            std::thread::sleep(FULL_DEVICE_RETRY);
-            result = self.engine.write(Batch::from_data(&data), Durability::Replayed);
+        match self.engine.try_write_replayed(batch) {
+            Ok(true) => {}
+            Err(error) if !error.is_retryable() => return Err(error),
+            Ok(false) | Err(_) => aside(|| self.write_waiting(&data))?,
         }
         self.applied = Some(entry.log_id);
         Ok(reply)
+    }
+
+    /// Writes the data of a batch through a write stall, or once the device has space.
+    fn write_waiting(&self, data: &[u8]) -> Result<(), EngineError> {
+        let mut is_reported = false;
+        loop {
+            match self.engine.write(Batch::from_data(data), Durability::Replayed) {
+                Err(error) if error.is_retryable() => {
+                    if !std::mem::replace(&mut is_reported, true) {
+                        tracing::error!(group = %self.group, %error, "applying waits for space on the device");
+                    }
+                    std::thread::sleep(FULL_DEVICE_RETRY);
+                }
+                result => return result,
+            }
+        }
     }
 
     fn meta(&self) -> SnapshotMeta {
@@ -245,8 +264,7 @@ impl StateMachine {
 /// Bytes of an entry from which on applying it takes milliseconds.
 const LARGE_BYTES: usize = 64 << 10;
 
-/// Does what takes an apply milliseconds or more where it keeps no other task waiting: the heartbeats of all groups pass through
-/// the same threads.
+/// Does what may take milliseconds or more, while the other tasks of this thread move to another.
 pub fn aside<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
@@ -283,6 +301,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        stay_on_session_threads().await;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let applied = match codec::size_of_command(&entry) < LARGE_BYTES {
@@ -302,6 +321,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        stay_on_session_threads().await;
         // The view is taken here, between two entries; what is applied while it is built is not in it.
         self.has_snapshot = true;
         let view = self.family.at(&self.engine.snapshot());
@@ -309,6 +329,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> Result<(), io::Error> {
+        stay_on_session_threads().await;
         let (engine, group, last) = (self.engine.clone(), self.group, meta.last_log_id);
         let installed = elsewhere(move || snapshot.install(&engine, group, last)).await;
         let family = installed.map_err(io::Error::other)?.map_err(to_io)?;
@@ -323,6 +344,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         &mut self,
     ) -> Result<Option<Snapshot<crate::types::CommittedLeaderId, u64, openraft::EmptyNode, SnapshotData>>, io::Error>
     {
+        stay_on_session_threads().await;
         if !self.has_snapshot {
             return Ok(None);
         }

@@ -9,6 +9,7 @@ use std::future::Future;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -55,6 +56,10 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 const BREAK_MAX: Duration = Duration::from_secs(60);
 const BREAK_PAUSE: Duration = Duration::from_millis(250);
 
+/// Counters of the campaigns of this node: because no leader was heard, and because the leader asked for it.
+pub(crate) const ELECTIONS: &str = "cambium_elections_total";
+pub(crate) const TRANSFERS: &str = "cambium_leader_transfers_total";
+
 type RpcResult<T> = Result<T, RPCError<TypeConfig>>;
 type Append = AppendEntriesRequest<TypeConfig>;
 
@@ -66,6 +71,8 @@ pub struct Network {
     engine: Arc<Engine>,
     transport: Arc<dyn Transport>,
     shared: Arc<Shared>,
+    /// The newest term in which this replica has asked for votes.
+    campaign_term: Arc<AtomicU64>,
 }
 
 impl Network {
@@ -76,6 +83,27 @@ impl Network {
             engine,
             transport,
             shared,
+            campaign_term: Arc::default(),
+        }
+    }
+
+    /// Counts a campaign of this replica, once however many voters are asked.
+    fn count_campaign(&self, request: &VoteRequest<TypeConfig>) {
+        let term = request.vote.leader_id().term;
+        if self.campaign_term.fetch_max(term, Ordering::Relaxed) >= term {
+            return;
+        }
+        // The first leader of a new group replaces nobody.
+        let had_leader = request.last_log_id.is_some_and(|last| last.index > 0);
+        if request.leadership_transfer {
+            metrics::counter!(TRANSFERS).increment(1);
+        } else if had_leader {
+            metrics::counter!(ELECTIONS).increment(1);
+            tracing::warn!(
+                shard = self.group.0,
+                term,
+                "no leader is heard: this node stands for election"
+            );
         }
     }
 }
@@ -90,6 +118,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: NodeId, _node: &EmptyNode) -> Connection {
+        crate::threads::isolate_this_group();
         Connection {
             network: self.clone(),
             target,
@@ -367,8 +396,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.network.count_campaign(&request);
+        // All the time there is: the voter syncs its log before it answers.
         match self
-            .call(Request::Vote(request), RPCTypes::Vote, option.soft_ttl())
+            .call(Request::Vote(request), RPCTypes::Vote, option.hard_ttl())
             .await?
         {
             Response::Vote(response) => Ok(response),

@@ -18,7 +18,7 @@ use storage::engine::{Family, View};
 use storage::{Engine, EngineError};
 
 use crate::error::to_io;
-use crate::machine::{elsewhere, read_applied};
+use crate::machine::{aside, elsewhere, read_applied};
 use crate::types::{CommittedLeaderId, GroupId, LogId, NodeId, SnapshotMeta, TypeConfig};
 
 /// Bytes of keys and values per file of an exported snapshot.
@@ -45,7 +45,7 @@ pub struct SnapshotFiles {
 impl Drop for SnapshotFiles {
     fn drop(&mut self) {
         // What is left is removed when the data directory is opened.
-        let _ = std::fs::remove_dir_all(&self.directory);
+        let _ = aside(|| std::fs::remove_dir_all(&self.directory));
     }
 }
 
@@ -55,7 +55,7 @@ impl SnapshotFiles {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let directory = engine.tmp().join(format!("snapshot-{group}-{number}"));
-        std::fs::create_dir_all(&directory)
+        aside(|| std::fs::create_dir_all(&directory))
             .map_err(|error| EngineError::Io(format!("{}: {error}", directory.display())))?;
         Ok(SnapshotFiles {
             directory,

@@ -79,7 +79,7 @@ pub enum Response {
 }
 
 /// Why a request was not answered.
-#[derive(Clone, Debug, thiserror::Error, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum TransportError {
     /// The node cannot be reached, or does not have the group yet: wait before trying again.
     #[error("unreachable: {0}")]
@@ -87,6 +87,13 @@ pub enum TransportError {
     /// The request or its answer was lost on the way, or refused: try again at once.
     #[error("{0}")]
     Failed(String),
+}
+
+impl TransportError {
+    /// The answer of a node that is up and has no such service: it is starting, stopping, or of an older version.
+    pub fn no_service(id: ServiceId) -> TransportError {
+        TransportError::Unreachable(format!("service {id} does not answer here"))
+    }
 }
 
 /// Carries requests to other nodes.
@@ -129,6 +136,11 @@ pub trait Service: Send + Sync + 'static {
     /// [`TransportError::Unreachable`] makes the asker wait before it tries again, [`TransportError::Failed`] does not.
     /// What the asker should tell apart belongs into the answer.
     async fn answer(&self, from: NodeId, body: Bytes) -> Result<Bytes, TransportError>;
+
+    /// Whether it answers at once, without storage or a contended lock, and may therefore do so on the Raft threads.
+    fn is_nonblocking(&self) -> bool {
+        false
+    }
 }
 
 /// A transport between nodes of one process. Nodes and directions can be cut off, for tests.

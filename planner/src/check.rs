@@ -1,9 +1,12 @@
-//! Check: whether rows and index entries agree, over a whole node at rest, or over the replicas that a node of a cluster has.
+//! Check: whether rows satisfy their constraints and agree with index entries, over a whole node at rest, or over the replicas that a node of a cluster has.
 //!
 //! Every row of every table is turned into the entries it must have, with the programs that modifying statements use; the
 //! entries of each index are read back. The two multisets are compared by count and by a sum of hashes, so that the memory
-//! it takes does not depend on the data. A row must also lie under its own primary key.
+//! it takes does not depend on the data. A row must also lie under its own primary key, satisfy its own `constraints`, and
+//! have the parents that its `references` name.
 
+mod constraints;
+mod references;
 mod session;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,13 +19,14 @@ use txn::transaction::{EntryStream, RowStream};
 use txn::{AtRest, KeyRange, Node, Transaction, TransactionOptions};
 
 use crate::catalog::registry::{self, REGISTRY};
-use crate::catalog::{Catalog, Column, Index, Relation, RelationKind};
+use crate::catalog::{Catalog, Index, Relation, RelationKind};
 use crate::eval::EvalContext;
 use crate::modify::index;
 use crate::modify::program::TableProgram;
 use crate::modify::writer::primary_key;
 use crate::statement::Planner;
 use crate::{SqlError, SqlResult, SqlState};
+use constraints::RowConstraints;
 use session::CheckSession;
 
 /// What was looked at.
@@ -67,6 +71,16 @@ impl Source<'_> {
         match self {
             Source::Shards(transaction) => transaction.scan(table, KeyRange::default(), false),
             Source::Replicas(replicas) => replicas.rows(table),
+        }
+    }
+
+    /// Whether all rows of a table are here, in the shape that the catalog says.
+    fn is_whole(&self, table: &Relation) -> bool {
+        match self {
+            Source::Shards(_) => true,
+            Source::Replicas(replicas) => {
+                replicas.has_all_of(table.id) && !replicas.has_changed(table.id, table.version)
+            }
         }
     }
 
@@ -129,10 +143,10 @@ fn tables(catalog: &Catalog) -> Vec<Arc<Relation>> {
 }
 
 impl Planner {
-    /// Compares the rows of all tables with the entries of their indexes.
+    /// Compares the rows of all tables with their constraints and the entries of their indexes.
     ///
     /// # Errors
-    /// XX002 that names the first index that does not agree with its table, or what reading raises.
+    /// XX001 or XX002 that names the first constraint or index that does not agree with its table, or what reading raises.
     pub fn check_tables(&self) -> BoxFuture<'_, SqlResult<Checked>> {
         self.compare_tables().boxed()
     }
@@ -166,6 +180,7 @@ async fn check_table(
         parameters: &[],
         outer: &[],
     };
+    let constraints = RowConstraints::new(catalog, &session, program, &mut checked.left_out)?;
     let mut expected = vec![Entries::default(); program.indexes.len()];
     let mut rows = source.rows(table.id);
     while let Some(batch) = rows.next().await {
@@ -178,13 +193,7 @@ async fn check_table(
                     table.name
                 )));
             }
-            let is_violated = |(at, column): &(u16, &Column)| column.not_null && row[usize::from(*at)].is_null();
-            if let Some((_, column)) = table.live_columns().find(is_violated) {
-                return Err(broken(format!(
-                    "a row of table \"{}\" has NULL in column \"{}\", which is NOT NULL",
-                    table.name, column.name
-                )));
-            }
+            constraints.check(&row, &context)?;
             for (entries, index) in expected.iter_mut().zip(&program.indexes) {
                 if let Some(entry) = index::entry(index, &row, &context)? {
                     entries.add(&entry.value, &key);
@@ -215,6 +224,7 @@ async fn check_table(
         }
         checked.entries += found.count;
     }
+    references::check(source, catalog, program, &session, &mut checked.left_out).await?;
     checked.tables += 1;
     Ok(())
 }

@@ -21,8 +21,10 @@ use crate::explain::Explain;
 use crate::parse::Statement;
 use crate::parse::ddl::Ddl;
 use crate::relational::KeyedPlan;
+use crate::session::ExecutionSession;
 use crate::system::{System, lock_name};
 use crate::{SqlResult, Type, ddl, parse};
+use planner_binder::depth::Depth;
 
 /// A statement bound and ready to run with parameters.
 #[derive(Clone)]
@@ -35,6 +37,8 @@ pub struct Prepared {
     pub catalog_version: u64,
     /// Whether it may change definitions; [`Execution::Defined`] says that it did.
     pub is_ddl: bool,
+    /// Whether a literal such as `'now'` was read when it was bound. The session sets this.
+    pub has_read_clock: bool,
     /// The tables it was bound to, and in which version.
     tables: Arc<[(u32, u64)]>,
     pub(crate) plan: Arc<Plan>,
@@ -60,6 +64,7 @@ impl Prepared {
             columns: statement.columns.clone(),
             catalog_version: catalog.version,
             is_ddl: false,
+            has_read_clock: false,
             tables: statement.tables.clone(),
             plan: Arc::new(Plan::Data(statement)),
         }
@@ -73,12 +78,21 @@ impl Prepared {
         }
     }
 
+    /// Depth of a query or data-modifying statement.
+    pub(crate) fn depth(&self) -> Depth {
+        match &*self.plan {
+            Plan::Data(statement) => statement.depth,
+            Plan::Ddl(..) | Plan::Explain(_) => Depth::default(),
+        }
+    }
+
     fn new(parameters: Vec<Type>, columns: Option<Vec<ResultColumn>>, plan: Plan, catalog: &Catalog) -> Prepared {
         Prepared {
             parameters: parameters.into(),
             columns: columns.map(Arc::from),
             catalog_version: catalog.version,
             is_ddl: matches!(&plan, Plan::Ddl(_, command) if !matches!(**command, Ddl::Lock(_))),
+            has_read_clock: false,
             tables: [].into(),
             plan: Arc::new(plan),
         }
@@ -113,7 +127,7 @@ impl Prepared {
     /// Whether it may be kept for other executions and sessions.
     pub fn is_cacheable(&self) -> bool {
         match &*self.plan {
-            Plan::Data(_) => true,
+            Plan::Data(_) => !self.has_read_clock,
             Plan::Ddl(..) | Plan::Explain(_) => false,
         }
     }
@@ -126,7 +140,7 @@ impl Prepared {
     pub fn read_by_key(
         &self,
         planner: &Planner,
-        session: &dyn SessionView,
+        session: &dyn ExecutionSession,
         parameters: &[Datum],
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
         let Some(DataPlan::Query(query)) = self.data_plan() else {
@@ -143,13 +157,14 @@ impl Prepared {
         let Some(key) = keyed.key(&eval)? else {
             return Ok(Some(Vec::new()));
         };
-        match planner
-            .node
-            .read_at_once(keyed.table(), &key, keyed.parts(parameters).as_ref())?
-        {
-            None => Ok(None),
-            Some(None) => Ok(Some(Vec::new())),
-            Some(Some(row)) => Ok(Some(keyed.output(key, row, &eval)?.into_iter().collect())),
+        let parts = keyed.parts(parameters);
+        let Some(found) = planner.node.read_at_once(keyed.table(), &key, parts.as_ref())? else {
+            return Ok(None);
+        };
+        keyed.count_scan(session);
+        match found {
+            None => Ok(Some(Vec::new())),
+            Some(row) => Ok(Some(keyed.output(key, row, &eval)?.into_iter().collect())),
         }
     }
 }
@@ -183,6 +198,7 @@ impl Planner {
         let extensions = Extensions {
             columnar: &Columnar,
             system: &System,
+            refresh: |executor, context, parsed, command| ddl::run(executor, context, parsed, command, &[]),
         };
         let planner = Arc::new(Planner {
             executor: Executor::open(node, extensions).await?,
@@ -230,10 +246,20 @@ impl Planner {
     ) -> SqlResult<Prepared> {
         if let Statement::Ddl(command) = &*statement.ast {
             let plan = Plan::Ddl(statement.clone(), command.clone());
-            return Ok(Prepared::new(Vec::new(), None, plan, catalog));
+            let parameters = match &**command {
+                // Its query is bound again when it runs; here only to find the types of its parameters.
+                Ddl::CreateTableAs(create) if statement.text.contains('$') => {
+                    let mut binder = Binder::new(catalog, session, parameter_types);
+                    binder
+                        .bind_query(&create.query, &statement.text, statement.offset)?
+                        .parameters
+                }
+                _ => Vec::new(),
+            };
+            return Ok(Prepared::new(parameters, None, plan, catalog));
         }
         if let Statement::Explain(written) = &*statement.ast {
-            let inner = Explain::inner(written, statement)?;
+            let inner = Depth::of_text(&statement.text).run(|| Explain::inner(written, statement))?;
             let inner = self.prepare(catalog, session, &inner, parameter_types)?;
             let parameters = inner.parameters.to_vec();
             let tables = inner.tables.clone();
@@ -257,10 +283,13 @@ impl Planner {
         prepared: &'a Prepared,
     ) -> BoxFuture<'a, SqlResult<Execution>> {
         match &*prepared.plan {
-            Plan::Data(statement) => self.executor.execute(context, statement),
-            Plan::Ddl(parsed, command) => ddl::run(&self.executor, context, parsed, command),
+            Plan::Data(statement) => on_stack(statement.depth, self.executor.execute(context, statement)),
+            Plan::Ddl(parsed, command) => on_stack(
+                Depth::of_text(&parsed.text),
+                ddl::run(&self.executor, context, parsed, command, &prepared.parameters),
+            ),
             Plan::Explain(explain) => async move {
-                let lines = explain.run(self, context).await?;
+                let lines = explain.depth().poll(explain.run(self, context)).await?;
                 Ok(Execution::Rows {
                     columns: prepared.columns.clone().unwrap_or_default(),
                     rows: futures::stream::iter([Ok(lines)]).boxed(),
@@ -269,5 +298,13 @@ impl Planner {
             }
             .boxed(),
         }
+    }
+}
+
+/// Gives the work of a deep statement the stack that it needs.
+fn on_stack<'a, T: 'a>(depth: Depth, work: BoxFuture<'a, T>) -> BoxFuture<'a, T> {
+    match depth.is_shallow() {
+        true => work,
+        false => depth.poll(work).boxed(),
     }
 }

@@ -11,8 +11,8 @@ impl Planner {
     ///
     /// # Errors
     /// What the locks and the writes report.
-    pub fn on_commit_temporary<'a>(&self, context: &'a StatementContext) -> BoxFuture<'a, SqlResult<bool>> {
-        temporary::on_commit_temporary(context)
+    pub fn on_commit_temporary<'a>(&'a self, context: &'a StatementContext) -> BoxFuture<'a, SqlResult<bool>> {
+        temporary::on_commit_temporary(self, context)
     }
 
     /// Removes a session's temporary objects inside its transaction (DISCARD TEMP).

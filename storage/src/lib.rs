@@ -12,6 +12,8 @@
 
 pub mod engine;
 pub mod mvcc;
+pub mod open_files;
+pub mod priority;
 
 pub use engine::{Engine, EngineError, EngineOptions};
 pub use storage_value::*;

@@ -61,6 +61,8 @@ struct Process {
     _reserved: Ports,
     options: Vec<String>,
     environment: Vec<(&'static str, OsString)>,
+    /// Another server than the one built beside the test.
+    binary: Option<PathBuf>,
     child: Option<Child>,
 }
 
@@ -154,6 +156,7 @@ impl Cluster {
             _reserved: ports,
             options: all,
             environment: Vec::new(),
+            binary: None,
             child: None,
         });
         Ok(self.nodes.len())
@@ -162,6 +165,11 @@ impl Cluster {
     /// Changes a node's options from its next start on.
     pub fn set_options(&mut self, node: usize, options: &[&str]) {
         self.nodes[node - 1].options = options.iter().map(ToString::to_string).collect();
+    }
+
+    /// Changes a node's server from its next start on; `None` is the one built beside the test.
+    pub fn set_binary(&mut self, node: usize, binary: Option<&Path>) {
+        self.nodes[node - 1].binary = binary.map(Path::to_path_buf);
     }
 
     /// Sets a variable of a node's environment from its next start on.
@@ -179,7 +187,7 @@ impl Cluster {
         ensure!(process.child.is_none(), "node {node} runs");
         let log = File::options().create(true).append(true).open(log)?;
         let address = |port: u16| format!("127.0.0.1:{port}");
-        let child = Command::new(binary()?)
+        let child = Command::new(process.binary.clone().map_or_else(binary, Ok)?)
             .arg("start")
             .arg("--data")
             .arg(data)
@@ -436,12 +444,26 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops a node's process in the middle of whatever it does (SIGSTOP).
+    /// Stops a node's process in the middle of whatever it does (SIGSTOP), and waits until all its threads have stopped.
     ///
     /// # Errors
     /// If it does not run.
     pub fn pause(&self, node: usize) -> Result<()> {
-        self.signal(node, libc::SIGSTOP)
+        self.signal(node, libc::SIGSTOP)?;
+        // The signal is asynchronous: on a busy machine the other threads go on until the one that takes it is scheduled.
+        let pid = self.nodes[node - 1]
+            .child
+            .as_ref()
+            .context("it was just signalled")?
+            .id();
+        let events = libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT;
+        let mut status = std::mem::MaybeUninit::<libc::siginfo_t>::zeroed();
+        // SAFETY: waits for our own child without reaping it, and `status` outlives the call.
+        while unsafe { libc::waitid(libc::P_PID, pid, status.as_mut_ptr(), events) } != 0 {
+            let error = std::io::Error::last_os_error();
+            ensure!(error.kind() == std::io::ErrorKind::Interrupted, "node {node}: {error}");
+        }
+        Ok(())
     }
 
     /// Lets a paused process go on (SIGCONT).
@@ -450,6 +472,14 @@ impl Cluster {
     /// If it does not run.
     pub fn resume(&self, node: usize) -> Result<()> {
         self.signal(node, libc::SIGCONT)
+    }
+
+    /// Asks a node to read its certificates again (SIGHUP).
+    ///
+    /// # Errors
+    /// If it does not run.
+    pub fn hang_up(&self, node: usize) -> Result<()> {
+        self.signal(node, libc::SIGHUP)
     }
 
     /// Asks a node to stop (SIGTERM), and waits until it has.
@@ -570,6 +600,13 @@ fn unsettled(overview: &Value, running: usize) -> Option<String> {
     let alive = nodes.iter().filter(|node| node["is_alive"] == true).count();
     if alive < running {
         return Some(format!("{alive} nodes of {running} are alive"));
+    }
+    // Its replicas have yet to begin their move.
+    if let Some(node) = nodes
+        .iter()
+        .find(|node| node["state"] == "joining" && node["is_alive"] == true)
+    {
+        return Some(format!("still joining: {node}"));
     }
     let members = nodes.iter().filter(|node| node["state"] == "active").count() as u64;
     let replicas = overview["settings"]["replicas"].as_u64().unwrap_or(0);

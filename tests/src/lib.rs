@@ -1,6 +1,7 @@
 //! End-to-end tests of the real binary: a server process per test, on a free port and a data directory of its own.
 
 pub mod cluster;
+pub mod disk_faults;
 pub mod interleaving;
 mod policy;
 pub mod ports;

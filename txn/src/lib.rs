@@ -9,6 +9,7 @@
 //! Locks and the commit protocol are the crate `txn-core`. This file fixes what the planner may call;
 //! `PROTOCOL.md` beside this crate says how it works.
 
+pub mod backup;
 pub mod cluster;
 mod coordinator;
 pub mod node;
@@ -23,7 +24,7 @@ mod golden_bytes;
 mod tests;
 
 pub use cluster::join as network;
-pub use consensus::{Service, ServiceId, Transport, TransportError};
+pub use consensus::{Service, ServiceId, Timing, Transport, TransportError, Version, threads};
 pub use coordinator::live::NameLocks;
 pub use coordinator::reading::LockedRead;
 pub use coordinator::rehearsal::{CommitPlan, RehearsedLock};

@@ -12,7 +12,7 @@ use super::{Role, Server, Shim, Side, free_port, slow_down};
 /// Where a node listens.
 pub(super) struct Ports {
     pub(super) sql: u16,
-    http: u16,
+    pub(super) http: u16,
 }
 
 impl Ports {

@@ -96,6 +96,11 @@ impl Server {
         Ok(())
     }
 
+    /// The HTTP port of Cambium's first node.
+    pub fn http_address(&self) -> String {
+        format!("127.0.0.1:{}", self.nodes[0].http)
+    }
+
     /// Bytes the processes have caused to be written to disk since they started (`write_bytes` of /proc/PID/io).
     pub fn written(&self) -> u64 {
         self.family().map(written_by).sum()

@@ -1,5 +1,6 @@
 //! What is measured. Each file is one family of workloads; this one starts the servers for them and runs the pairs.
 
+mod backup;
 mod cluster;
 mod documents;
 mod locks;
@@ -154,7 +155,7 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 9] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 10] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
@@ -164,6 +165,7 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
         ("cluster", cluster::run),
         ("sharded", cluster::run_sharded),
         ("costs", cluster::run_costs),
+        ("backup", backup::run),
     ];
     let mut outcome = Ok(());
     for (name, family) in families {

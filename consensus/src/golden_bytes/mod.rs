@@ -1,4 +1,5 @@
 //! Golden bytes of the Raft log, and of this crate's keys in shards and in local metadata (`storage/FORMAT.md`, sections 4 to 6).
+//! Golden layouts of Raft's messages.
 
 use bytes::Bytes;
 use openraft::entry::RaftEntry;
@@ -96,5 +97,28 @@ fn metadata() {
 
         engine.local_put(b"node", &[0, 0, 0, 0, 0, 0, 1, 44]).unwrap();
         assert_eq!(Groups::recorded_node(&engine).unwrap(), Some(300));
+
+        let key = crate::catch_up::key(GroupId(0x0102));
+        crate::catch_up::save(&engine, GroupId(0x0102), 772).unwrap();
+        golden.bytes("catch-up key", &key);
+        golden.bytes("catch-up value", engine.local_get(&key).unwrap().unwrap());
+        assert_eq!(crate::catch_up::load(&engine, GroupId(0x0102)).unwrap(), 772);
+
+        let version = crate::ClusterVersion::load(&engine, None).unwrap();
+        version.prepare(crate::Version::V14).unwrap();
+        golden.bytes("cluster-version key", crate::version::KEY);
+        golden.bytes(
+            "cluster-version value",
+            engine.local_get(crate::version::KEY).unwrap().unwrap(),
+        );
     });
+}
+
+#[test]
+fn messages() {
+    golden::Layouts::default()
+        .of::<crate::Request>()
+        .of::<crate::Response>()
+        .of::<crate::rpc::Refusal>()
+        .check("src/golden_bytes/messages.txt");
 }

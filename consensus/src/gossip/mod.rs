@@ -102,7 +102,7 @@ impl Gossip {
             extra_liveness_predicate: None,
         };
         let said = vec![(ABOUT.to_owned(), about)];
-        let chitchat = chitchat::spawn_chitchat(config, said, &Network::of(groups))
+        let chitchat = crate::threads::entered(chitchat::spawn_chitchat(config, said, &Network::of(groups)))
             .await
             .map_err(|error| ConsensusError::Configuration(error.to_string()))?;
         Ok(Gossip {

@@ -103,6 +103,10 @@ impl Socket for Open {
 
 #[async_trait]
 impl Service for Inbox {
+    fn is_nonblocking(&self) -> bool {
+        true
+    }
+
     async fn answer(&self, from: NodeId, body: Bytes) -> Result<Bytes, TransportError> {
         let message = ChitchatMessage::deserialize(&mut &body[..])
             .map_err(|error| TransportError::Failed(format!("malformed: {error}")))?;

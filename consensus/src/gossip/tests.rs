@@ -120,3 +120,21 @@ async fn a_node_that_starts_again_replaces_what_it_was() {
         assert_eq!(heard.about, "node 3, start 2");
     }
 }
+
+/// The library encodes gossip, and a new version of it may do so differently.
+#[test]
+fn the_first_message_of_a_round_keeps_its_bytes() {
+    use chitchat::{ChitchatMessage, Deserializable, Serializable};
+
+    let header = [0x53, 0xb0, 0, 0];
+    let ip = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 44];
+    let node = [&[3, 0][..], b"300", &7u64.to_le_bytes(), &[6], &ip, &[1, 0]].concat();
+    let versions = [1u64, 2, 3].map(u64::to_le_bytes).concat();
+    let syn = [&header[..], &[1, 0], &node, &versions, &[7, 0], b"cambium"].concat();
+    let message = ChitchatMessage::deserialize(&mut &syn[..]).unwrap();
+    assert!(
+        format!("{message:?}").contains(&address(300).to_string()),
+        "{message:?}"
+    );
+    assert_eq!(message.serialize_to_vec(), syn);
+}

@@ -156,6 +156,14 @@ impl GroupLog {
         self.writer.hurry();
     }
 
+    /// Waits until all that is queued is written, purges included, which otherwise wait for the next append.
+    pub(crate) async fn write_queued(&self) -> Result<(), EngineError> {
+        let (done, receiver) = oneshot::channel();
+        self.writer.submit(Request::Barrier { done })?;
+        let stopped = |_| EngineError::Io("the raft log writer has stopped".into());
+        receiver.await.map_err(stopped)?
+    }
+
     /// Saves a vote; the receiver is answered once it is durable.
     pub(crate) fn save_vote(&self, vote: Vote) -> Result<oneshot::Receiver<Result<(), EngineError>>, EngineError> {
         self.tail.state.lock().vote = Some(vote);
@@ -240,7 +248,7 @@ impl GroupLog {
         // Taken first: an entry leaves memory only when it can be found below.
         let stored_end = recent.first().map_or(end, |entry| entry.index());
         if range.start < stored_end {
-            self.read_stored(range.start..stored_end, bytes_max, &mut bytes, &mut entries)?;
+            crate::aside(|| self.read_stored(range.start..stored_end, bytes_max, &mut bytes, &mut entries))?;
             if bytes >= bytes_max {
                 return Ok(entries);
             }

@@ -20,9 +20,11 @@
 mod age;
 pub mod codec;
 mod group_log;
+mod mend;
 mod store;
 pub mod writer;
 
 pub use group_log::GroupLog;
+pub use mend::{Mended, mend};
 pub use store::LogStore;
 pub use writer::LogWriter;

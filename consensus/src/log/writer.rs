@@ -66,6 +66,10 @@ pub(crate) enum Request {
         group: GroupId,
         done: oneshot::Sender<Result<(), EngineError>>,
     },
+    /// Nothing; answered once all before it is durable.
+    Barrier {
+        done: oneshot::Sender<Result<(), EngineError>>,
+    },
     /// Save a committed id.
     Committed { group: GroupId, committed: LogId },
 }
@@ -79,6 +83,7 @@ impl Request {
             | Request::Truncate { .. }
             | Request::Purge { .. }
             | Request::Forget { .. }
+            | Request::Barrier { .. }
             | Request::Committed { .. } => 0,
         }
     }
@@ -91,7 +96,11 @@ impl Request {
         match self {
             // A lost truncation is found again: the leader repeats it before it appends. But it must not be overtaken, and
             // the callback of the append that follows covers it.
-            Request::Append { .. } | Request::Vote { .. } | Request::Truncate { .. } | Request::Forget { .. } => true,
+            Request::Append { .. }
+            | Request::Vote { .. }
+            | Request::Truncate { .. }
+            | Request::Forget { .. }
+            | Request::Barrier { .. } => true,
             Request::Purge { .. } | Request::Committed { .. } => false,
         }
     }
@@ -398,6 +407,7 @@ impl Shared {
                 Request::Forget { group, .. } => {
                     batch.delete_range(family, &codec::vote_key(*group), &codec::entries_end(*group));
                 }
+                Request::Barrier { .. } => {}
                 Request::Committed { group, committed } => {
                     batch.put(family, &codec::committed_key(*group), &codec::encode_log_id(committed));
                 }
@@ -418,7 +428,9 @@ impl Shared {
         for request in round.into_iter().chain(queued) {
             match request {
                 Request::Append { done, .. } => done.io_completed(Err(to_io(error.clone()))),
-                Request::Vote { done, .. } | Request::Forget { done, .. } => drop(done.send(Err(error.clone()))),
+                Request::Vote { done, .. } | Request::Forget { done, .. } | Request::Barrier { done } => {
+                    drop(done.send(Err(error.clone())))
+                }
                 Request::Truncate { .. } | Request::Purge { .. } | Request::Committed { .. } => {}
             }
         }
@@ -435,7 +447,9 @@ fn complete(round: Vec<Request>) {
         match request {
             Request::Append { tail, done, .. } => appends.entry(tail.id()).or_default().push(done),
             // Nobody waits any more if the receiver is gone.
-            Request::Vote { done, .. } | Request::Forget { done, .. } => drop(done.send(Ok(()))),
+            Request::Vote { done, .. } | Request::Forget { done, .. } | Request::Barrier { done } => {
+                drop(done.send(Ok(())))
+            }
             Request::Truncate { .. } | Request::Purge { .. } | Request::Committed { .. } => {}
         }
     }

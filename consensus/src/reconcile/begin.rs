@@ -33,9 +33,10 @@ pub(super) fn begin(cluster: &Cluster) -> Vec<Step> {
         }
     }
     candidates.sort_by_key(|(urgency, moved)| (*urgency, moved.group));
-    let mut count = cluster.moves.len();
+    let is_running = |moved: &&Move| !cluster.postponed.contains(&moved.group);
+    let mut count = cluster.moves.values().filter(is_running).count();
     let mut to_node: BTreeMap<NodeId, usize> = BTreeMap::new();
-    for node in cluster.moves.values().flat_map(|moved| &moved.add) {
+    for node in cluster.moves.values().filter(is_running).flat_map(|moved| &moved.add) {
         *to_node.entry(*node).or_default() += 1;
     }
     let mut steps = Vec::new();
@@ -174,10 +175,11 @@ pub(super) fn transfer(cluster: &Cluster, before: &[Step]) -> Vec<Step> {
             continue;
         };
         let has_to = cluster.standing(leader) != Standing::Full;
-        if !has_to && (Some(to) != wanted || count >= cluster.limits.transfers_max) {
+        let is_counted = !has_to && !cluster.postponed.contains(id);
+        if (!has_to && Some(to) != wanted) || (is_counted && count >= cluster.limits.transfers_max) {
             continue;
         }
-        count += usize::from(!has_to);
+        count += usize::from(is_counted);
         steps.push(Step::TransferLeader(*id, to));
     }
     steps

@@ -20,7 +20,8 @@
 //!      is healthy. The number of voters stays odd.
 //!  P4  A replica is closed only where the committed membership of its group does not name it and no move adds it; the node
 //!      itself refuses if it knows a newer membership ([`Step::Close`]).
-//!  P5  No more moves than the limits allow, in the cluster and to one node; groups that lack replicas come first.
+//!  P5  No more moves than the limits allow, in the cluster and to one node; groups that lack replicas come first. A move
+//!      that waits for transactions ([`Cluster::postponed`]) is not counted.
 //!  P6  Nothing recorded and nothing to do: no steps.
 //!  P7  A decommissioned node stays a learner of the meta group while it serves clients: whoever is no member is shut out, and
 //!      could not learn how their commits ended.

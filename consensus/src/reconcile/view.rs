@@ -129,6 +129,8 @@ pub struct Cluster {
     pub wanted: Placement,
     /// Recorded: moves in progress.
     pub moves: BTreeMap<GroupId, Move>,
+    /// Groups whose leader waits for open transactions before it steps down. They use up none of the limits.
+    pub postponed: BTreeSet<GroupId>,
     /// The limits.
     pub limits: Limits,
 }

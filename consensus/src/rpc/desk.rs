@@ -22,6 +22,7 @@ use super::{Context, JOIN};
 use crate::groups::Groups;
 use crate::transport::TransportError;
 use crate::types::NodeId;
+use crate::version::Version;
 
 /// Bytes of small and of large answers on one connection that wait to be sent, at most; further ones wait.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -49,6 +50,8 @@ struct Visit {
     desk: Arc<Desk>,
     /// `None` for a process that wants to join.
     node: Option<NodeId>,
+    /// The node that the caller's certificate is for, where certificates prove that; otherwise 0.
+    certified: NodeId,
 }
 
 impl Drop for Visit {
@@ -119,10 +122,13 @@ impl Desk {
                     let drained = async { while let Ok(Some(_)) = incoming.message().await {} };
                     let _ = tokio::time::timeout(FAREWELL, drained).await;
                 }
-                Ok(visit) => {
+                Ok((visit, protocol)) => {
                     sending.say(Frame::Hello(self.context.hello().encode().into()));
                     sending.open();
                     let node = visit.node;
+                    if node.is_some() {
+                        caller.greeted.notify_one();
+                    }
                     let blocked = self.context.until_blocked(node);
                     let answering = Answering::new(visit, sending.clone());
                     tokio::select! {
@@ -132,6 +138,8 @@ impl Desk {
                             }
                         }
                         () = blocked => {}
+                        () = self.context.until_outdated(protocol) => {}
+                        () = self.context.version.until(|offer| node.is_none() && offer.prepared > protocol) => {}
                     }
                 }
             }
@@ -144,24 +152,37 @@ impl Desk {
         sending.end();
     }
 
-    /// Who calls, if it may.
-    fn greet(self: Arc<Self>, caller: &Caller, message: &mut Bytes) -> Result<Visit, Refusal> {
+    /// Who calls, if it may, and the protocol of the connection.
+    fn greet(self: Arc<Self>, caller: &Caller, message: &mut Bytes) -> Result<(Visit, Version), Refusal> {
         let Ok(Some(Frame::Hello(bytes))) = Frame::decode(message) else {
             return Err(Refusal::Stranger);
         };
         let (ours, theirs) = (self.context.hello(), Hello::decode(&bytes)?);
-        ours.check_cluster(&theirs)?;
         let node = theirs.member.map(|(_, node)| node);
+        if let Err(refusal) = ours.check_cluster(&theirs) {
+            if !theirs.address.is_empty() && self.context.is_authentic(caller, node) {
+                self.context.foreign_caller.send_replace(Some(theirs.address));
+            }
+            return Err(refusal);
+        }
         if !self.context.is_authentic(caller, node) {
             return Err(Refusal::Certificate {
                 node: node.unwrap_or_default(),
             });
         }
+        let protocol = ours.negotiate(&theirs)?;
         let now_ms = (self.context.clock)();
         let early_ms = now_ms.saturating_sub(HELLO_TIMEOUT.as_millis() as u64);
         theirs.check_clock(early_ms, now_ms)?;
+        let shown = self.context.security.numbered().and(caller.certificate.as_ref());
+        let certified = shown.and_then(super::security::names).map_or(0, |(node, _)| node);
         let Some(node) = node else {
-            return Ok(Visit { desk: self, node: None });
+            let visit = Visit {
+                desk: self,
+                node: None,
+                certified,
+            };
+            return Ok((visit, protocol));
         };
         // Who has the address that a dead node had calls itself, and finds that out by the answer.
         let is_self = theirs.boot == ours.boot;
@@ -172,6 +193,7 @@ impl Desk {
         if self.context.is_blocked(node) {
             return Err(Refusal::NotMember);
         }
+        self.context.version.adopt(theirs.offer)?;
         {
             let mut callers = self.callers.lock();
             let known = callers.entry(node).or_insert_with(|| Known {
@@ -189,7 +211,12 @@ impl Desk {
             self.context.directory.set(node, &theirs.address);
         }
         let node = Some(node);
-        Ok(Visit { desk: self, node })
+        let visit = Visit {
+            desk: self,
+            node,
+            certified,
+        };
+        Ok((visit, protocol))
     }
 }
 
@@ -302,6 +329,11 @@ impl Answering {
             Ok(groups) => groups,
             Err(error) => return futures::future::ready(Err(error)).boxed(),
         };
+        if let (To::Group(_), Some(node)) = (to, self.visit.node)
+            && let Err(error) = self.visit.desk.context.check_raft_peer(node)
+        {
+            return futures::future::ready(Err(error)).boxed();
+        }
         match (to, self.visit.node) {
             (To::Group(group), Some(_)) => async move {
                 let malformed = |error: postcard::Error| TransportError::Failed(format!("malformed: {error}"));
@@ -312,7 +344,10 @@ impl Answering {
             }
             .boxed(),
             (To::Service(service), Some(node)) => async move { groups.answer(node, service, body).await }.boxed(),
-            (To::Service(JOIN), None) => async move { groups.answer(0, JOIN, body).await }.boxed(),
+            (To::Service(JOIN), None) => {
+                let certified = self.visit.certified;
+                async move { groups.answer(certified, JOIN, body).await }.boxed()
+            }
             (To::Group(_) | To::Service(_), None) => {
                 let text = "the process is no member of the cluster: it may only ask to join";
                 futures::future::ready(Err(TransportError::Failed(text.into()))).boxed()

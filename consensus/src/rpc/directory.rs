@@ -35,12 +35,13 @@ impl Directory {
     /// # Errors
     /// Storage failed.
     pub fn load(engine: Arc<Engine>) -> Result<Arc<Directory>, ConsensusError> {
-        let addresses = match engine.local_get(DIRECTORY_KEY)? {
+        let addresses: BTreeMap<NodeId, String> = match engine.local_get(DIRECTORY_KEY)? {
             None => BTreeMap::new(),
             Some(bytes) => postcard::from_bytes(&bytes).map_err(|error| {
                 ConsensusError::Configuration(format!("the directory of nodes is damaged: {error}"))
             })?,
         };
+        engine.record_peers(addresses.len() > 1)?;
         Ok(Arc::new(Directory {
             addresses: RwLock::new(addresses),
             changes: watch::Sender::new(0),
@@ -58,6 +59,11 @@ impl Directory {
         self.addresses.read().clone()
     }
 
+    /// Whether it lists several nodes.
+    pub fn has_peers(&self) -> bool {
+        self.addresses.read().len() > 1
+    }
+
     /// Sees each change.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
@@ -67,7 +73,8 @@ impl Directory {
     pub fn set(&self, node: NodeId, address: &str) {
         let before = self.addresses.write().insert(node, address.to_owned());
         if before.as_deref() != Some(address) {
-            self.changed();
+            // A node that calls is noted on a Raft thread.
+            crate::aside(|| self.changed());
         }
     }
 
@@ -80,11 +87,14 @@ impl Directory {
 
     fn changed(&self) {
         if let Some(engine) = &self.engine {
-            let saved = postcard::to_allocvec(&*self.addresses.read())
+            // Held until it is saved, so that an older state cannot be written last. Locking again would deadlock with a writer.
+            let addresses = self.addresses.read();
+            let saved = postcard::to_allocvec(&*addresses)
                 .map_err(|error| error.to_string())
                 .and_then(|bytes| {
                     engine
                         .local_put(DIRECTORY_KEY, &bytes)
+                        .and_then(|()| engine.record_peers(addresses.len() > 1))
                         .map_err(|error| error.to_string())
                 });
             if let Err(error) = saved {
@@ -93,5 +103,30 @@ impl Directory {
             }
         }
         self.changes.send_modify(|count| *count += 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn concurrent_changes_end_and_are_all_saved() {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = Engine::open(folder.path(), storage::EngineOptions::default()).unwrap();
+        let directory = Directory::load(engine.clone()).unwrap();
+        let (done, ended) = std::sync::mpsc::channel();
+        for node in 1..=4 {
+            let (directory, done) = (directory.clone(), done.clone());
+            std::thread::spawn(move || {
+                (0..20).for_each(|port| directory.set(node, &format!("127.0.0.1:{port}")));
+                done.send(()).unwrap();
+            });
+        }
+        for _ in 1..=4 {
+            let patience = std::time::Duration::from_secs(120);
+            ended.recv_timeout(patience).expect("no deadlock");
+        }
+        assert_eq!(Directory::load(engine).unwrap().all(), directory.all());
     }
 }

@@ -343,6 +343,36 @@ mod tests {
     }
 
     #[test]
+    fn golden_frames() {
+        let piece = || Bytes::from_static(b"abc");
+        let begin = |head| Frame::Begin {
+            id: 7,
+            head,
+            size: 300,
+            piece: piece(),
+        };
+        golden::check("src/golden_bytes/frames.txt", |golden| {
+            for (name, frame) in [
+                ("hello", Frame::Hello(piece())),
+                ("refusal", Frame::Refusal(piece())),
+                ("to a group", begin(Head::Request(To::Group(GroupId(5))))),
+                ("to a service", begin(Head::Request(To::Service(ServiceId(11))))),
+                ("answered", begin(Head::Answer(Outcome::Answered))),
+                ("unreachable", begin(Head::Answer(Outcome::Unreachable))),
+                ("failed", begin(Head::Answer(Outcome::Failed))),
+                ("piece", Frame::Piece { id: 7, piece: piece() }),
+                ("cancel", Frame::Cancel { id: 7 }),
+            ] {
+                let mut encoded = Vec::new();
+                frame.encode(&mut encoded);
+                golden.value(name, &frame, encoded, |bytes| {
+                    Frame::decode(&mut Bytes::copy_from_slice(bytes)).unwrap().unwrap()
+                });
+            }
+        });
+    }
+
+    #[test]
     fn a_body_that_is_larger_than_announced_or_allowed_is_refused() {
         let head = Head::Answer(Outcome::Answered);
         assert!(Arriving::begin(head, 2, Bytes::from_static(b"abc")).is_err());

@@ -186,11 +186,7 @@ impl Service<Request<Incoming>> for Accepting {
     }
 
     fn call(&mut self, mut request: Request<Incoming>) -> Self::Future {
-        let unknown = Caller {
-            address: None,
-            certificate: None,
-        };
-        let caller = request.extensions_mut().remove::<Caller>().unwrap_or(unknown);
+        let caller = request.extensions_mut().remove::<Caller>().unwrap_or_default();
         let outgoing = (self.0)(caller, request.into_inner());
         std::future::ready(Ok(Response::new(outgoing.map(Ok).boxed())))
     }

@@ -1,15 +1,20 @@
 //! Hello: what two nodes say first, and why one may refuse the other.
 //!
 //! Both say who they are; both check the other, and tell it if they refuse. A node is refused if it is of another cluster,
-//! speaks another protocol, is not who was called or not who its certificate says, has a number that another process uses,
-//! or a clock that is far off.
+//! cannot run the cluster's version, is not who was called or not who its certificate says, has a number that another process
+//! uses, or a clock that is far off.
+//!
+//! ```text
+//!   hello = "cambium\0" ‖ version u32 ‖ postcard(member, boot, address, clock) ‖ postcard(Offer)
+//! ```
+//!
+//! The version is the one that the sender runs at, not its newest. Protocol 13 demands 13 there, sends no offer, and ignores
+//! what follows the clock. Later versions may likewise add fields only at the end.
 
 use std::time::Duration;
 
 use crate::types::NodeId;
-
-/// Version of frames, hello and Raft's requests; nodes of different versions refuse each other.
-pub const PROTOCOL: u32 = 11;
+use crate::version::{Offer, Version};
 
 /// How far clocks may be apart. Timestamps stay in order whatever clocks do; but after a change of the meta leader they
 /// could run ahead of real time by as much, and staleness and expiry are measured in them.
@@ -44,7 +49,7 @@ impl std::fmt::Debug for ClusterId {
 }
 
 /// Who a process is.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Hello {
     /// `None` before it has joined.
     pub(crate) member: Option<(ClusterId, NodeId)>,
@@ -54,6 +59,10 @@ pub(crate) struct Hello {
     pub(crate) address: String,
     /// Its clock, in milliseconds since 1970.
     pub(crate) clock_ms: u64,
+    /// The versions that it runs.
+    pub(crate) offer: Offer,
+    /// Whether the offer was sent. If not, the process is of protocol 13 or older.
+    pub(crate) negotiates: bool,
 }
 
 /// Why a node refuses another. Both ends log it.
@@ -62,8 +71,11 @@ pub enum Refusal {
     /// Something else listens, or calls.
     #[error("what is at the other end is not a Cambium node")]
     Stranger,
-    /// One of the two is older.
-    #[error("protocol versions differ: {0} here, {1} there; upgrade the older node")]
+    /// The two have no protocol in common, and one of them does not negotiate.
+    #[error(
+        "node protocols {0} and {1} do not work together: upgrade the older node; nodes with a protocol before 13 must all \
+         be stopped before the first of them is upgraded"
+    )]
     Protocol(u32, u32),
     /// The address is of a node of another cluster, or the data directory is.
     #[error("node of another cluster: {ours} here, {theirs} there")]
@@ -106,28 +118,84 @@ pub enum Refusal {
         /// Allowed.
         max_ms: u64,
     },
+    /// One of the two is too old for the cluster. Since protocol 14.
+    #[error(
+        "the cluster is upgraded to version {cluster}, and a node that runs at most version {newest} cannot take part: start \
+         it with a newer binary and without --hold-version"
+    )]
+    Outdated {
+        /// The cluster version.
+        cluster: Version,
+        /// The newest version of the older node.
+        newest: Version,
+    },
+    /// One of the two is too new for the cluster. Since protocol 14.
+    #[error(
+        "the cluster is at version {cluster}, and a node that needs at least version {oldest} cannot take part: finish the \
+         upgrade to version {oldest} first"
+    )]
+    Ahead {
+        /// The cluster version.
+        cluster: Version,
+        /// The oldest version of the newer node.
+        oldest: Version,
+    },
+    /// One of the two has failed to store the version of the other. Since protocol 14.
+    #[error("the cluster version cannot be recorded: {0}")]
+    Unprepared(String),
 }
 
 impl Hello {
     /// Its bytes.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes = [&MAGIC[..], &PROTOCOL.to_le_bytes()].concat();
+        let mut bytes = [&MAGIC[..], &self.offer.running().0.to_le_bytes()].concat();
+        let fields = (self.member, self.boot, &self.address, self.clock_ms, self.offer);
         // A vector grows as it must: nothing can fail.
-        bytes.extend(postcard::to_allocvec(self).unwrap_or_default());
+        bytes.extend(postcard::to_allocvec(&fields).unwrap_or_default());
         bytes
     }
 
     /// Reads what another process said.
     ///
     /// # Errors
-    /// It is not a node, or of another version.
+    /// It is not a node, or of a version whose hello has other fields.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Hello, Refusal> {
         let rest = bytes.strip_prefix(MAGIC).ok_or(Refusal::Stranger)?;
         let (version, rest) = rest.split_first_chunk::<4>().ok_or(Refusal::Stranger)?;
-        match u32::from_le_bytes(*version) {
-            PROTOCOL => postcard::from_bytes(rest).map_err(|_| Refusal::Stranger),
-            other => Err(Refusal::Protocol(PROTOCOL, other)),
+        let version = Version(u32::from_le_bytes(*version));
+        let unreadable = |_| match (Version::OLDEST..=Version::NEWEST).contains(&version) {
+            true => Refusal::Stranger,
+            false => Refusal::Protocol(Version::NEWEST.0, version.0),
+        };
+        let ((member, boot, address, clock_ms), rest) = postcard::take_from_bytes(rest).map_err(unreadable)?;
+        let negotiates = !rest.is_empty();
+        Ok(Hello {
+            member,
+            boot,
+            address,
+            clock_ms,
+            offer: match negotiates {
+                true => postcard::from_bytes(rest).map_err(unreadable)?,
+                false => Offer::exactly(version),
+            },
+            negotiates,
+        })
+    }
+
+    /// Returns the protocol of the connection with the other.
+    ///
+    /// # Errors
+    /// There is none; the refusal is one that the other can decode.
+    pub(crate) fn negotiate(&self, theirs: &Hello) -> Result<Version, Refusal> {
+        let mut ours = self.offer;
+        if theirs.member.is_none() {
+            // A prepared node admits no older one, or the members would never all be prepared.
+            ours.active = ours.prepared;
         }
+        ours.negotiate(theirs.offer).map_err(|refusal| match theirs.negotiates {
+            true => refusal,
+            false => Refusal::Protocol(ours.running().0, theirs.offer.newest.0),
+        })
     }
 
     /// Whether the other is of the same cluster.
@@ -167,7 +235,10 @@ impl Refusal {
             | Refusal::OtherCluster { .. }
             | Refusal::Duplicate { .. }
             | Refusal::Certificate { .. }
-            | Refusal::Clock { .. } => false,
+            | Refusal::Clock { .. }
+            | Refusal::Outdated { .. }
+            | Refusal::Ahead { .. }
+            | Refusal::Unprepared(_) => false,
         }
     }
 
@@ -192,16 +263,55 @@ mod tests {
             boot: 9,
             address: "db3:7070".into(),
             clock_ms: 10_000,
+            offer: Offer {
+                newest: Version(14),
+                ..Offer::exactly(Version(13))
+            },
+            negotiates: true,
         }
+    }
+
+    /// The hello of a binary that does not negotiate.
+    fn without_offer(version: u32) -> Vec<u8> {
+        let hello = hello();
+        let fields = postcard::to_allocvec(&(hello.member, hello.boot, hello.address, hello.clock_ms)).unwrap();
+        [&MAGIC[..], &version.to_le_bytes(), &fields].concat()
+    }
+
+    #[test]
+    fn golden_hellos() {
+        golden::check("src/golden_bytes/hello.txt", |golden| {
+            golden.bytes("hello of protocol 13", without_offer(13));
+            let offer = Offer {
+                oldest: Version(14),
+                newest: Version(17),
+                prepared: Version(16),
+                active: Version(15),
+            };
+            let hello = Hello { offer, ..hello() };
+            golden.value("hello", &hello, hello.encode(), |bytes| Hello::decode(bytes).unwrap());
+        });
+    }
+
+    #[test]
+    fn protocol_13_is_answered_in_its_own_terms() {
+        assert!(hello().encode().starts_with(&without_offer(13)));
+        let older = |version| Hello::decode(&without_offer(version)).unwrap();
+        assert_eq!(hello().negotiate(&older(13)), Ok(Version(13)));
+        assert_eq!(hello().negotiate(&older(10)), Err(Refusal::Protocol(13, 10)));
+        let mut upgraded = hello();
+        (upgraded.offer.prepared, upgraded.offer.active) = (Version(14), Version(14));
+        assert_eq!(upgraded.negotiate(&older(13)), Err(Refusal::Protocol(14, 13)));
     }
 
     #[test]
     fn a_hello_is_read_back_and_anything_else_is_not_one() {
         assert_eq!(Hello::decode(&hello().encode()), Ok(hello()));
         assert_eq!(Hello::decode(b"GET / HTTP/1.1"), Err(Refusal::Stranger));
-        let mut newer = hello().encode();
-        newer[8..12].copy_from_slice(&(PROTOCOL + 1).to_le_bytes());
-        assert_eq!(Hello::decode(&newer), Err(Refusal::Protocol(PROTOCOL, PROTOCOL + 1)));
+        let extended = [hello().encode(), vec![1, 2, 3]].concat();
+        assert_eq!(Hello::decode(&extended), Ok(hello()));
+        let unknown = Hello::decode(&without_offer(99)[..14]);
+        assert_eq!(unknown, Err(Refusal::Protocol(Version::NEWEST.0, 99)));
         let refusal = Refusal::Duplicate {
             node: 3,
             address: "db3:7070".into(),

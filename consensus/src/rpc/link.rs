@@ -18,6 +18,7 @@ use super::sending::Sending;
 use super::stream::Stream;
 use crate::transport::TransportError;
 use crate::types::{GroupId, NodeId};
+use crate::version::Version;
 
 /// How long the other side has to read a refusal before the connection ends.
 pub(crate) const FAREWELL: Duration = Duration::from_secs(1);
@@ -168,33 +169,50 @@ impl Link {
         let (mut incoming, mut message) = tokio::time::timeout(HELLO_TIMEOUT, opened)
             .await
             .map_err(|_| LinkError::Lost("no hello in time".into()))??;
-        match Frame::decode(&mut message) {
-            Ok(Some(Frame::Hello(bytes))) => {
-                if let Err(refusal) = self.check(context, &bytes, target, before_ms) {
+        let protocol = match Frame::decode(&mut message) {
+            Ok(Some(Frame::Hello(bytes))) => match self.check(context, &bytes, target, before_ms) {
+                Ok(protocol) => protocol,
+                Err(refusal) => {
                     self.sending.say(Frame::Refusal(refusal.encode().into()));
                     self.sending.end();
                     let drained = async { while let Ok(Some(_)) = incoming.message().await {} };
                     let _ = tokio::time::timeout(FAREWELL, drained).await;
                     return Err(LinkError::Refused(refusal));
                 }
-            }
+            },
             Ok(Some(Frame::Refusal(bytes))) => return Err(LinkError::Refused(Refusal::decode(&bytes))),
             Ok(_) | Err(_) => return Err(LinkError::Refused(Refusal::Stranger)),
-        }
+        };
         on_open();
         self.sending.open();
-        self.receive(message, incoming).await
+        tokio::select! {
+            ended = self.receive(message, incoming) => ended,
+            () = context.until_outdated(protocol) => Err(LinkError::Lost("the cluster version has risen".into())),
+        }
     }
 
-    fn check(&self, context: &Context, bytes: &[u8], target: Option<NodeId>, before_ms: u64) -> Result<(), Refusal> {
-        let theirs = Hello::decode(bytes)?;
-        context.hello().check_cluster(&theirs)?;
+    /// Checks the answer to the hello, and returns the protocol of the connection.
+    fn check(
+        &self,
+        context: &Context,
+        bytes: &[u8],
+        target: Option<NodeId>,
+        before_ms: u64,
+    ) -> Result<Version, Refusal> {
+        let (ours, theirs) = (context.hello(), Hello::decode(bytes)?);
+        ours.check_cluster(&theirs)?;
         let (_, found) = theirs.member.ok_or(Refusal::NotMember)?;
         match target {
             Some(expected) if expected != found => return Err(Refusal::OtherNode { expected, found }),
             Some(_) | None => {}
         }
-        theirs.check_clock(before_ms, (context.clock)())
+        theirs.check_clock(before_ms, ours.clock_ms)?;
+        let protocol = ours.negotiate(&theirs)?;
+        // A process that only asks to join may have called another cluster.
+        if ours.member.is_some() {
+            context.version.adopt(theirs.offer)?;
+        }
+        Ok(protocol)
     }
 
     async fn receive(&self, mut message: Bytes, mut incoming: Incoming) -> Result<(), LinkError> {

@@ -21,6 +21,8 @@
 //! - **N4** Bytes not yet answered are bounded at the asker, bytes of answers at the answerer, each connection by itself.
 //! - **N5** Nothing but the two hellos is exchanged before both have checked cluster, node, protocol, certificate and clock
 //!   ([`hello`]). A process that is no member may ask to join and nothing else.
+//! - **N6** A connection has the newest protocol that both sides speak, and ends when the cluster version passes it. A request
+//!   that the other side does not know fails alone; the connection stays.
 //!
 //! # Why this way
 //!
@@ -34,12 +36,18 @@ pub mod directory;
 pub mod frame;
 mod grpc;
 pub mod hello;
+mod lineage;
 mod link;
+mod listen;
+pub mod lobby;
 mod outbox;
 mod peer;
 pub mod security;
 mod sending;
 mod stream;
+
+#[cfg(test)]
+mod version_tests;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -56,6 +64,7 @@ use tokio::task::JoinHandle;
 use crate::groups::Groups;
 use crate::transport::{Request, Response, ServiceId, Transport, TransportError};
 use crate::types::{GroupId, NodeId};
+use crate::version::{ClusterVersion, Version};
 use desk::Desk;
 use frame::To;
 use hello::Hello;
@@ -67,13 +76,11 @@ pub use hello::{ClusterId, Refusal};
 pub use peer::PeerState;
 pub use security::{Certificates, Security, SecurityError};
 
-/// The service a process asks that wants to become a node.
+/// The service a process asks that wants to become a node. Its sender is the node of its certificate, or 0 without one.
 pub const JOIN: ServiceId = ServiceId(1);
 
-/// Connections that may be in the middle of a TLS handshake.
-const HANDSHAKES_MAX: usize = 64;
-/// How often the log is told that connections are refused: who looks for a dead node at the address of another comes every second.
-const REFUSALS_EVERY: Duration = Duration::from_secs(60);
+/// Connections that have not yet proved to be of a member, at most.
+pub const STRANGERS_MAX: usize = 64;
 
 /// A clock: milliseconds since 1970.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
@@ -101,6 +108,8 @@ pub struct RpcOptions {
     pub directory: Arc<Directory>,
     /// The time, for the comparison of clocks.
     pub clock: Clock,
+    /// The versions that it runs.
+    pub version: Arc<ClusterVersion>,
 }
 
 /// What all connections of a node share.
@@ -111,14 +120,25 @@ pub(crate) struct Context {
     security: Security,
     directory: Arc<Directory>,
     clock: Clock,
+    version: Arc<ClusterVersion>,
     blocked: RwLock<HashSet<NodeId>>,
     blocks: watch::Sender<u64>,
+    /// The only nodes that Raft messages are exchanged with; `None` allows all.
+    raft_peers: RwLock<Option<HashSet<NodeId>>>,
+    /// Address of the last node of another cluster that called.
+    foreign_caller: watch::Sender<Option<String>>,
     /// Where connections live, whoever asks for them first.
     runtime: Handle,
 }
 
 impl Context {
-    fn new(member: Option<(ClusterId, NodeId)>, advertise: &str, security: Security, clock: Clock) -> Context {
+    fn new(
+        member: Option<(ClusterId, NodeId)>,
+        advertise: &str,
+        security: Security,
+        clock: Clock,
+        version: Arc<ClusterVersion>,
+    ) -> Context {
         Context {
             member,
             boot: rand::random(),
@@ -126,8 +146,11 @@ impl Context {
             security,
             directory: Directory::new(),
             clock,
+            version,
             blocked: RwLock::default(),
             blocks: watch::Sender::new(0),
+            raft_peers: RwLock::default(),
+            foreign_caller: watch::Sender::new(None),
             runtime: Handle::current(),
         }
     }
@@ -138,19 +161,39 @@ impl Context {
             boot: self.boot,
             address: self.advertise.clone(),
             clock_ms: (self.clock)(),
+            offer: self.version.offer(),
+            negotiates: true,
         }
     }
 
+    /// Waits until the cluster version has passed the protocol of a connection (N6).
+    async fn until_outdated(&self, protocol: Version) {
+        self.version.until(|offer| offer.active > protocol).await;
+    }
+
     fn is_authentic(&self, caller: &stream::Caller, node: Option<NodeId>) -> bool {
-        match (&self.security, &caller.certificate) {
-            (Security::Loopback | Security::Insecure, _) => true,
-            (Security::Certificates(certificates), Some(shown)) => certificates.is_for(shown, node),
-            (Security::Certificates(_), None) => false,
+        match (self.security.numbered(), &caller.certificate) {
+            // A shared secret was proved by the handshake.
+            (None, _) => true,
+            (Some(certificates), Some(shown)) => certificates.is_for(shown, node),
+            (Some(_), None) => false,
         }
     }
 
     fn is_blocked(&self, node: NodeId) -> bool {
         self.blocked.read().contains(&node)
+    }
+
+    fn check_raft_peer(&self, node: NodeId) -> Result<(), TransportError> {
+        match self
+            .raft_peers
+            .read()
+            .as_ref()
+            .is_none_or(|peers| peers.contains(&node))
+        {
+            true => Ok(()),
+            false => Err(TransportError::Unreachable("Raft is withheld after a start".into())),
+        }
     }
 
     /// Waits until a node is shut out.
@@ -217,15 +260,23 @@ impl Rpc {
     pub fn start(listener: TcpListener, options: RpcOptions) -> Result<Arc<Rpc>, SecurityError> {
         let file = |error: std::io::Error| SecurityError::File("the port for other nodes".into(), error.to_string());
         options.security.check(listener.local_addr().map_err(file)?)?;
+        let _entered = crate::threads::enter();
+        let listener = listener.into_std().and_then(TcpListener::from_std).map_err(file)?;
         let member = Some((options.cluster, options.node));
-        let mut context = Context::new(member, &options.advertise, options.security, options.clock);
+        let mut context = Context::new(
+            member,
+            &options.advertise,
+            options.security,
+            options.clock,
+            options.version,
+        );
         context.directory = options.directory;
         if !context.advertise.is_empty() {
             context.directory.set(options.node, &context.advertise);
         }
         let context = Arc::new(context);
         let desk = Desk::new(context.clone());
-        let (sender, receiver) = mpsc::channel(HANDSHAKES_MAX);
+        let (sender, receiver) = mpsc::channel(STRANGERS_MAX);
         let accept: grpc::Accept = {
             let desk = desk.clone();
             Arc::new(move |caller, incoming| desk.accept(caller, incoming))
@@ -235,7 +286,7 @@ impl Rpc {
             Some((stream, receiver))
         });
         let listening = vec![
-            tokio::spawn(listen(listener, context.security.clone(), sender)),
+            tokio::spawn(listen::listen(listener, context.security.clone(), sender)),
             tokio::spawn(grpc::serve(connections, accept)),
         ];
         Ok(Arc::new(Rpc {
@@ -354,6 +405,23 @@ impl Rpc {
         }
     }
 
+    /// Exchanges no Raft messages with any node until it is [allowed](Self::allow_raft). Services are not affected.
+    pub fn withhold_raft(&self) {
+        *self.context.raft_peers.write() = Some(HashSet::new());
+    }
+
+    /// Exchanges Raft messages with a node from now on.
+    pub fn allow_raft(&self, node: NodeId) {
+        if let Some(peers) = self.context.raft_peers.write().as_mut() {
+            peers.insert(node);
+        }
+    }
+
+    /// Watches the address of the last node of another cluster that called: that cluster expects a member at this address.
+    pub fn foreign_caller(&self) -> watch::Receiver<Option<String>> {
+        self.context.foreign_caller.subscribe()
+    }
+
     /// Undoes [`block`](Self::block).
     pub fn unblock(&self, node: NodeId) {
         self.context.blocked.write().remove(&node);
@@ -378,45 +446,10 @@ impl Drop for Rpc {
     }
 }
 
-/// Takes connections; handshakes go on side by side.
-async fn listen(listener: TcpListener, security: Security, sender: mpsc::Sender<stream::Stream>) {
-    let handshakes = Arc::new(tokio::sync::Semaphore::new(HANDSHAKES_MAX));
-    let told: Arc<Mutex<Option<Instant>>> = Arc::default();
-    loop {
-        let Ok(permit) = handshakes.clone().acquire_owned().await else {
-            return;
-        };
-        match listener.accept().await {
-            Ok((stream, address)) => {
-                let (security, sender, told) = (security.clone(), sender.clone(), told.clone());
-                tokio::spawn(async move {
-                    let accepted = stream::Stream::accept(stream, &security).await;
-                    drop(permit);
-                    match accepted {
-                        // Fails if the node is shutting down.
-                        Ok(stream) => drop(sender.send(stream).await),
-                        Err(error) => {
-                            let mut told = told.lock();
-                            if told.is_none_or(|at| at.elapsed() >= REFUSALS_EVERY) {
-                                *told = Some(Instant::now());
-                                tracing::warn!(%address, %error, "connections to the node port are refused");
-                            }
-                        }
-                    }
-                });
-            }
-            Err(error) => {
-                // Usually too many open files: others may close some meanwhile.
-                tracing::warn!(%error, "cannot accept a connection of a node");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-}
-
 #[async_trait]
 impl Transport for Rpc {
     async fn call(&self, target: NodeId, group: GroupId, request: Request) -> Result<Response, TransportError> {
+        self.context.check_raft_peer(target)?;
         let lane = match &request {
             Request::Append(_) => Lane::Appends(group),
             Request::Heartbeat(_) | Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) => {
@@ -449,10 +482,11 @@ pub async fn ask_to_join(
     address: &str,
     security: &Security,
     clock: Clock,
+    version: Arc<ClusterVersion>,
     body: Bytes,
     timeout: Duration,
 ) -> Result<Bytes, TransportError> {
-    let context = Context::new(None, "", security.clone(), clock);
+    let context = Context::new(None, "", security.clone(), clock, version);
     let link = Link::new(address.to_owned());
     let ended = || TransportError::Unreachable("the connection is lost".into());
     let asked = link.submit(Lane::Alone, To::Service(JOIN), body).ok_or_else(ended)?;

@@ -7,8 +7,8 @@
 //!   lane 812           [question]      ── questions to services have a lane each
 //! ```
 //!
-//! Whatever is chosen is chosen late, when the connection can take it, so that a heartbeat waits for one turn of the lanes
-//! and not for the megabytes that were there before it.
+//! Whatever is chosen is chosen late, when the connection can take it, and a lane that begins with a small body has its first
+//! turn before the others. So a heartbeat waits neither for the megabytes that were there before it nor for a turn of many lanes.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
@@ -17,6 +17,9 @@ use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::frame::{Frame, Head, MESSAGE_BYTES, PIECE_BYTES};
+
+/// Largest body that goes ahead of other lanes: heartbeats, votes and their answers are far below it.
+const SMALL_BYTES_MAX: usize = 512;
 
 /// A body to be sent.
 pub(crate) struct Outgoing {
@@ -40,6 +43,8 @@ pub(crate) struct Outbox<L> {
     lanes: HashMap<L, Lane>,
     /// Lanes that are not empty, in the order of their turns.
     turns: VecDeque<L>,
+    /// Those that go before them, with a small body.
+    early_turns: VecDeque<L>,
     /// The lane of each body that is not sent.
     of: HashMap<u64, L>,
     control: VecDeque<Frame>,
@@ -50,6 +55,7 @@ impl<L> Default for Outbox<L> {
         Outbox {
             lanes: HashMap::new(),
             turns: VecDeque::new(),
+            early_turns: VecDeque::new(),
             of: HashMap::new(),
             control: VecDeque::new(),
         }
@@ -61,7 +67,10 @@ impl<L: Clone + Eq + Hash> Outbox<L> {
     pub(crate) fn push(&mut self, lane: L, outgoing: Outgoing) {
         self.of.insert(outgoing.id, lane.clone());
         let entry = self.lanes.entry(lane.clone()).or_insert_with(|| {
-            self.turns.push_back(lane);
+            match outgoing.body.len() <= SMALL_BYTES_MAX {
+                true => self.early_turns.push_back(lane),
+                false => self.turns.push_back(lane),
+            }
             Lane {
                 queue: VecDeque::new(),
                 sent: 0,
@@ -89,6 +98,7 @@ impl<L: Clone + Eq + Hash> Outbox<L> {
         if lane.queue.is_empty() {
             self.lanes.remove(&key);
             self.turns.retain(|turn| *turn != key);
+            self.early_turns.retain(|turn| *turn != key);
         }
     }
 
@@ -106,7 +116,7 @@ impl<L: Clone + Eq + Hash> Outbox<L> {
 
     /// The next piece of the next lane.
     fn turn(&mut self) -> Option<Frame> {
-        let key = self.turns.pop_front()?;
+        let key = self.early_turns.pop_front().or_else(|| self.turns.pop_front())?;
         let lane = self.lanes.get_mut(&key)?;
         let first = lane.queue.front()?;
         let end = first.body.len().min(lane.sent + PIECE_BYTES);
@@ -172,9 +182,9 @@ mod tests {
         outbox.push("appends", outgoing(3, 5));
         outbox.push("heartbeats", outgoing(4, 0));
         let p = PIECE_BYTES;
-        assert_eq!(ids(&outbox.take()), [(1, p), (2, p), (4, 0), (1, p), (2, 1), (1, p)]);
+        assert_eq!(ids(&outbox.take()), [(4, 0), (1, p), (2, p), (1, p), (2, 1), (1, p)]);
         outbox.push("heartbeats", outgoing(5, 7));
-        assert_eq!(ids(&outbox.take()), [(3, 5), (1, p), (5, 7), (1, p), (1, p), (1, p)]);
+        assert_eq!(ids(&outbox.take()), [(5, 7), (3, 5), (1, p), (1, p), (1, p), (1, p)]);
         assert_eq!(ids(&outbox.take()), [(1, p), (1, p), (1, p)]);
         assert_eq!(ids(&outbox.take()), []);
     }

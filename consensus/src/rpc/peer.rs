@@ -19,9 +19,12 @@ use crate::types::NodeId;
 /// Bytes of requests to one node that are not answered, at most, of each kind. More have to wait; see [`Budget`].
 const BYTES_IN_FLIGHT_MAX: usize = 64 << 20;
 
-/// Time between attempts to connect, at first and at last.
+/// Time between attempts to connect, at first and at last. It stays short so that a wiped node is called before it serves as a
+/// cluster of its own.
 const BACK_OFF_MIN: Duration = Duration::from_millis(50);
-const BACK_OFF_MAX: Duration = Duration::from_secs(1);
+const BACK_OFF_MAX: Duration = Duration::from_millis(200);
+/// The same after a refusal, which both sides log.
+const REFUSED_BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
 /// The state of the connection to a node.
 #[derive(Clone, Debug, Default)]
@@ -151,7 +154,11 @@ impl Peer {
             .as_ref()
             .is_some_and(|current| std::ptr::eq(&**current, link));
         if is_current {
-            let pause = (BACK_OFF_MIN * 2u32.pow(connecting.failures.min(8))).min(BACK_OFF_MAX);
+            let pause_max = match error {
+                LinkError::Lost(_) => BACK_OFF_MAX,
+                LinkError::Refused(_) => REFUSED_BACK_OFF_MAX,
+            };
+            let pause = (BACK_OFF_MIN * 2u32.pow(connecting.failures.min(8))).min(pause_max);
             // Not all nodes at the same moment.
             let pause = pause.mul_f64(rand::random_range(0.75..1.25));
             connecting.failures += 1;

@@ -5,6 +5,7 @@ mod apply;
 mod cluster;
 mod crash;
 mod full_device;
+mod history;
 mod network;
 mod restart;
 mod rpc;
@@ -30,7 +31,7 @@ use crate::{
 };
 
 /// How long a test waits for what must happen.
-const PATIENCE: Duration = Duration::from_secs(180);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 /// A machine that counts: a command `key=value` sets a key, and the reply is the number of commands applied so far.
 #[derive(Default)]
@@ -157,14 +158,25 @@ pub(crate) async fn wait_for(group: &Group, condition: impl FnMut(&Leadership) -
 
 /// The files of a directory as they are now: what a crash would leave, if the device has all that was written.
 pub(crate) fn copy_directory(from: &Path, to: &Path) {
-    for entry in std::fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
+    let mut entries: Vec<_> = std::fs::read_dir(from).unwrap().map(Result::unwrap).collect();
+    // The watermark and the manifest say how long other files must be, and those may still grow.
+    entries.sort_by_key(|entry| {
+        let name = entry.file_name();
+        name != "SYNCED" && !name.to_string_lossy().starts_with("MANIFEST")
+    });
+    for entry in entries {
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             std::fs::create_dir_all(&target).unwrap();
             copy_directory(&entry.path(), &target);
         } else {
-            std::fs::copy(entry.path(), target).unwrap();
+            std::fs::copy(entry.path(), &target).unwrap();
+            // It is overwritten in place, so a copy can be torn.
+            while entry.file_name() == "SYNCED"
+                && std::fs::read(&target).unwrap() != std::fs::read(entry.path()).unwrap()
+            {
+                std::fs::copy(entry.path(), &target).unwrap();
+            }
         }
     }
 }

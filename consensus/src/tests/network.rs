@@ -47,6 +47,7 @@ impl Network {
                     security: Security::Loopback,
                     directory: sockets.directory.clone(),
                     clock: system_clock(),
+                    version: crate::ClusterVersion::newest(),
                 };
                 let rpc = Rpc::start(listener, options).unwrap();
                 sockets.nodes.lock().insert(id, rpc.clone());

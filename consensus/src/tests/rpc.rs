@@ -94,6 +94,7 @@ fn plain(cluster: ClusterId, node: NodeId, directory: &Arc<Directory>) -> RpcOpt
         security: Security::Loopback,
         directory: directory.clone(),
         clock: system_clock(),
+        version: crate::ClusterVersion::newest(),
     }
 }
 
@@ -333,13 +334,14 @@ async fn a_wrong_certificate_gets_in_nowhere() {
             &address,
             &security,
             system_clock(),
+            crate::ClusterVersion::newest(),
             Bytes::from_static(b"please"),
             PATIENCE,
         )
         .await
     };
     let joined = join(ours.security(9)).await.unwrap();
-    assert_eq!(&joined[..], b"\0\0\0\0\0\0\0\0please");
+    assert_eq!(joined, [&9u64.to_be_bytes()[..], b"please"].concat());
     for security in [theirs.security(9), Security::Loopback] {
         assert!(join(security).await.is_err());
     }

@@ -4,36 +4,30 @@
 //! is ever on the server. A role that does not exist or has no password goes through the same exchange with a made-up
 //! verifier: an outsider cannot tell the difference.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pgwire::api::auth::sasl::scram::{ScramSecret, ScramServerAuth};
+use pgwire::api::auth::sasl::scram::ScramServerAuth;
 use pgwire::messages::startup::Authentication;
 use planner::catalog::Role;
 use planner::{SqlResult, SqlState};
 
 use super::startup::{Client, fatal};
 use super::{Stopped, Work};
-use crate::server::{Authentication as Policy, Server};
+use crate::server::Server;
+use crate::server::credentials::{self, Verifier};
 use crate::wire::Body;
 use crate::wire::body::violation;
 
 const MECHANISM: &str = "SCRAM-SHA-256";
 const MECHANISM_PLUS: &str = "SCRAM-SHA-256-PLUS";
-/// Iterations of made-up verifiers; PostgreSQL's default, so that they look like real ones.
-const ITERATIONS: usize = 4096;
 
 /// Makes sure a client is who it says. AuthenticationOk is in the outbox afterwards.
 ///
 /// # Errors
 /// Fatal 28P01 for a wrong password, 28000 for a role trust cannot find, 08P01 for a broken exchange.
 pub async fn authenticate(client: &mut Client, role: Option<&Role>, user: &str, server: &Server) -> Work<()> {
-    let has_password = role.is_some_and(|role| role.password.is_some());
-    let is_trusted = server.authentication == Policy::Trust && client.address.ip().is_loopback() && !has_password;
-    if is_trusted {
+    if credentials::is_trusted(server, client.address, role) {
         if role.is_none() {
-            let message = format!("role \"{user}\" does not exist");
-            return Err(fatal(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message));
+            credentials::may_log_in(role, user).map_err(Stopped::Fatal)?;
         }
     } else {
         scram(client, role, user).await?;
@@ -43,13 +37,11 @@ pub async fn authenticate(client: &mut Client, role: Option<&Role>, user: &str, 
 }
 
 async fn scram(client: &mut Client, role: Option<&Role>, user: &str) -> Work<()> {
-    let known = role
-        .filter(|role| role.login)
-        .and_then(|role| role.password.as_deref())
-        .and_then(parse_verifier);
-    let is_known = known.is_some();
+    let verifier = Verifier::of(role, user);
+    let is_known = verifier.is_known;
     let mut mechanisms = vec![MECHANISM.to_owned()];
     let mut core = ScramServerAuth::new();
+    // A certificate that allows no channel binding was logged when it was read.
     if let Some(certificate) = &client.certificate
         && core.configure_certificate(certificate).is_ok()
     {
@@ -67,10 +59,13 @@ async fn scram(client: &mut Client, role: Option<&Role>, user: &str) -> Work<()>
             "client selected an invalid SASL authentication mechanism",
         ));
     }
+    if (mechanism == MECHANISM_PLUS) != data.starts_with(b"p=") {
+        let detail = "The channel binding flag does not match the selected mechanism.";
+        return Err(Stopped::Fatal(violation("malformed SCRAM message").detail(detail)));
+    }
     let malformed = |_| fatal(SqlState::PROTOCOL_VIOLATION, "malformed SCRAM message");
-    let secret = known.unwrap_or_else(|| made_up_verifier(user));
     let (challenge, exchange) = core
-        .on_client_first_message_with_secret(&data, secret)
+        .on_client_first_message_with_secret(&data, verifier.into_secret())
         .map_err(malformed)?;
     client
         .outbox
@@ -85,18 +80,16 @@ async fn scram(client: &mut Client, role: Option<&Role>, user: &str) -> Work<()>
                 .authentication(Authentication::SASLFinal(proof.into()));
             Ok(())
         }
-        _ => Err(fatal(
-            SqlState::INVALID_PASSWORD,
-            format!("password authentication failed for user \"{user}\""),
-        )),
+        _ => Err(Stopped::Fatal(credentials::wrong_password(user))),
     }
 }
 
 async fn password_message(client: &mut Client) -> Work<Bytes> {
     client.outbox.flush().await?;
-    let frame = client.reader.frame().await?;
-    match frame.tag {
-        b'p' => Ok(frame.body),
+    // The tag is checked before the body is read: other messages may be 1 GiB long, and this one 64 KiB.
+    client.reader.await_input().await?;
+    match client.reader.next_tag().unwrap_or_default() {
+        b'p' => Ok(client.reader.frame().await?.body),
         tag => Err(fatal(
             SqlState::PROTOCOL_VIOLATION,
             format!("expected SASL response, got message type {tag}"),
@@ -114,52 +107,9 @@ fn initial_response(body: Bytes) -> SqlResult<(String, Bytes)> {
     Ok((mechanism, data))
 }
 
-/// Reads `SCRAM-SHA-256$4096:salt$stored-key:server-key`.
-fn parse_verifier(text: &str) -> Option<ScramSecret> {
-    let rest = text.strip_prefix(MECHANISM)?.strip_prefix('$')?;
-    let (parameters, keys) = rest.split_once('$')?;
-    let (iterations, salt) = parameters.split_once(':')?;
-    let (stored_key, server_key) = keys.split_once(':')?;
-    let decode = |text: &str| STANDARD.decode(text).ok();
-    Some(ScramSecret::Verifier {
-        salt: decode(salt)?,
-        iterations: iterations.parse().ok()?,
-        stored_key: decode(stored_key)?,
-        server_key: decode(server_key)?,
-    })
-}
-
-/// A verifier nobody has the password of. The salt depends on the name alone, as a stored one would.
-fn made_up_verifier(user: &str) -> ScramSecret {
-    use std::hash::{BuildHasher, RandomState};
-    static SEED: std::sync::LazyLock<RandomState> = std::sync::LazyLock::new(RandomState::new);
-    let salt = [
-        SEED.hash_one((user, 1)).to_be_bytes(),
-        SEED.hash_one((user, 2)).to_be_bytes(),
-    ]
-    .concat();
-    let key: [u8; 32] = rand::random();
-    ScramSecret::Verifier {
-        salt,
-        iterations: ITERATIONS,
-        stored_key: key.to_vec(),
-        server_key: key.to_vec(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn verifiers_are_postgresqls() {
-        let text = "SCRAM-SHA-256$4096:c2FsdHNhbHRzYWx0c2FsdA==$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
-        let Some(ScramSecret::Verifier { iterations, salt, .. }) = parse_verifier(text) else {
-            panic!("refused")
-        };
-        assert_eq!((iterations, salt.as_slice()), (4096, &b"saltsaltsaltsalt"[..]));
-        assert!(parse_verifier("md5abcdef").is_none());
-    }
 
     #[test]
     fn broken_initial_responses_are_violations() {

@@ -40,9 +40,19 @@ impl Reader {
         !self.input.is_empty()
     }
 
-    /// Gives the half back, to be wrapped by TLS.
+    /// Gives the half back, to be wrapped by TLS, with the bytes that have arrived in front.
     pub fn into_half(self) -> ReadHalf {
-        self.half
+        Box::new(io::Cursor::new(self.input).chain(self.half))
+    }
+
+    /// Waits for the first byte, and says whether it begins a TLS handshake. No startup packet is long enough to begin so.
+    ///
+    /// # Errors
+    /// [`Stopped::Lost`] at the end of the stream.
+    pub async fn begins_with_tls(&mut self) -> Work<bool> {
+        const HANDSHAKE_RECORD: u8 = 0x16;
+        self.await_input().await?;
+        Ok(self.input.first() == Some(&HANDSHAKE_RECORD))
     }
 
     /// The next frame if it is already there.
@@ -90,6 +100,11 @@ impl Reader {
         Ok(())
     }
 
+    /// The tag of the next message, if it has begun to arrive.
+    pub fn next_tag(&self) -> Option<u8> {
+        self.input.first().copied()
+    }
+
     /// Whether a Sync comes next: then the statement before it may commit at once.
     pub fn sync_is_next(&self) -> bool {
         self.input.first() == Some(&b'S')
@@ -108,6 +123,10 @@ impl Reader {
     async fn fill(&mut self) -> Work<()> {
         // A frame that announces many bytes gets room as they come, never all at once on its word.
         let room = self.input.len().clamp(READ_SIZE, 4 << 20);
+        if self.input.len() > READ_AHEAD_SIZE {
+            // The buffer doubles as it grows, and the message is then copied.
+            drop(planner::types::size::admit(4 * self.input.len()).map_err(Stopped::Fatal)?);
+        }
         self.input.reserve(room);
         match self.half.read_buf(&mut self.input).await {
             Ok(0) | Err(_) => Err(Stopped::Lost),

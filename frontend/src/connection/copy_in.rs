@@ -6,15 +6,17 @@ use planner::catalog::{Relation, RelationKind, acl};
 use planner::eval::SessionFacts;
 use planner::modify::foreign_key::ForeignKeyQueue;
 use planner::statement::StatementContext;
+use planner::types::encoding::Encoding;
 use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 use tokio::time::Instant;
 
 use super::guard::{guard, protect, receive};
 use super::serve::Connection;
+use super::turns::paced;
 use super::{Stopped, Work};
 use crate::copy::csv::Forced;
-use crate::copy::{CopyOptions, Decoder, Field, Format, Record};
+use crate::copy::{CopyOptions, Decoder, Field, Format, Line, Record};
 use crate::session::Statement;
 use crate::session::block::{Block, aborted};
 use crate::session::rows::Complete;
@@ -39,7 +41,7 @@ pub(super) struct Target {
 #[derive(Default)]
 struct Batch {
     rows: Vec<Vec<Datum>>,
-    lines: Vec<u64>,
+    lines: Vec<Line>,
     size: usize,
 }
 
@@ -52,9 +54,13 @@ impl Connection {
         if copy.target != CopyTarget::Client {
             return Err(server_side(copy).into());
         }
-        let options = CopyOptions::new(&copy.options, copy.is_from).map_err(|error| error.shift(statement.offset))?;
+        let options = CopyOptions::new(&copy.options, copy.is_from, self.outbox.output.encoding)
+            .map_err(|error| error.shift(statement.offset))?;
         if copy.is_from {
-            self.copy_in(copy, statement, options).await
+            // As a whole: each of its batches is short.
+            let (shared, deadline) = (self.shared.clone(), self.deadline());
+            let mut work = Box::pin(self.copy_in(copy, statement, options));
+            paced(&shared, deadline, work.as_mut()).await
         } else {
             self.copy_out(copy, statement, options).await
         }
@@ -100,7 +106,7 @@ impl Connection {
         let mut count = 0;
         loop {
             let frame = self.copy_frame(deadline).await?;
-            let is_last = match copy_message(frame)? {
+            let is_last = match copy_message(frame, self.outbox.output.encoding)? {
                 Some(data) => {
                     decoder.push(&data)?;
                     false
@@ -146,11 +152,12 @@ impl Connection {
         let catalog = self.session.catalog().await?;
         let relation = catalog.relation(&*self.shared, schema.as_deref(), name).cloned();
         let relation = relation.ok_or_else(|| no_relation(schema.as_deref(), name))?;
-        if !catalog.may(
-            catalog.role_id(&self.shared.current_user()),
-            relation.guarded(),
-            acl::INSERT,
-        ) {
+        if let Some(schema) = catalog.schemas.get(&relation.schema)
+            && !catalog.may_look_into(&*self.shared, schema)
+        {
+            return Err(acl::denied("schema", &schema.name));
+        }
+        if !catalog.may(self.shared.current_user_oid(), relation.guarded(), acl::INSERT) {
             return Err(acl::denied(relation.word(), &relation.name));
         }
         check_kind(&relation)?;
@@ -189,7 +196,10 @@ impl Connection {
         for (row, line) in retry.into_iter().zip(lines) {
             if let Err(stopped) = self.insert_rows(context, target, vec![row], orphans, deadline).await {
                 return Err(match stopped {
-                    Stopped::Error(error) => Stopped::Error(error.context(|| decoder.table_line(line))),
+                    Stopped::Error(error) => {
+                        let context = decoder.row_context(&line, &error);
+                        Stopped::Error(error.within(context))
+                    }
                     other => other,
                 });
             }
@@ -239,8 +249,9 @@ impl Batch {
                     types::binary_input(*ty, bytes, shared)
                 }
             };
-            row.push(value.map_err(|error| error.context(|| decoder.value_context(record.line, position, field)))?);
+            row.push(value.map_err(|error| error.within(decoder.value_context(record.line.number, position, field)))?);
         }
+        decoder.check_complete(&record)?;
         self.rows.push(row);
         self.lines.push(record.line);
         Ok(())
@@ -252,9 +263,9 @@ impl Batch {
 }
 
 /// Data, or `None` at the end.
-fn copy_message(frame: Frame) -> Work<Option<bytes::Bytes>> {
+fn copy_message(frame: Frame, encoding: Encoding) -> Work<Option<bytes::Bytes>> {
     let tag = frame.tag;
-    match Message::decode(frame)? {
+    match Message::decode(frame, encoding)? {
         Message::CopyData(data) => Ok(Some(data)),
         Message::CopyDone => Ok(None),
         Message::CopyFail(reason) => {

@@ -100,7 +100,7 @@ async fn send(
     let mut encoder = Encoder::new(options, described, force_quote);
     let session: &dyn SessionView = &**shared;
     let mut start = bytes::BytesMut::new();
-    encoder.start(&mut start);
+    encoder.start(&mut start)?;
     // The binary signature travels with the first row, as clients that read a row a message expect; a header line is a
     // message of its own.
     if is_text && !start.is_empty() {

@@ -3,6 +3,7 @@
 use bytes::{BufMut, BytesMut};
 use planner::eval::SessionView;
 use planner::statement::ResultColumn;
+use planner::types::encoding::Encoding;
 use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 use txn::Transaction;
@@ -65,11 +66,15 @@ pub struct Scratch {
 }
 
 /// RowDescription of columns.
-pub fn describe(columns: &[ResultColumn], formats: &Formats, outbox: &mut Outbox) {
-    outbox.output.message(b'T', |buffer| {
+///
+/// # Errors
+/// 22P05 for a name that the client's encoding cannot express.
+pub fn describe(columns: &[ResultColumn], formats: &Formats, outbox: &mut Outbox) -> SqlResult<()> {
+    let encoding = outbox.output.encoding;
+    outbox.output.try_message(b'T', |buffer| {
         buffer.put_i16(columns.len() as i16);
         for (position, column) in columns.iter().enumerate() {
-            put_text(buffer, &column.name);
+            put_text(buffer, encoding.encode(&column.name)?);
             buffer.put_u32(column.table);
             buffer.put_i16(column.attribute);
             buffer.put_u32(column.ty.oid);
@@ -77,7 +82,8 @@ pub fn describe(columns: &[ResultColumn], formats: &Formats, outbox: &mut Outbox
             buffer.put_i32(column.ty.modifier);
             buffer.put_i16(i16::from(formats.is_binary(position)));
         }
-    });
+        Ok(())
+    })
 }
 
 /// Writes the buffer out if it is full. What the rows in it rest on cannot be lost any more by then (PROTOCOL.md T4).
@@ -105,6 +111,7 @@ pub async fn send_rows(
     (session, transaction): (&dyn SessionView, Option<&Transaction>),
 ) -> Work<(u64, bool)> {
     let columns = cursor.columns.clone();
+    let encoding = outbox.output.encoding;
     let mut scratch = Scratch::default();
     let mut count = 0;
     while limit == 0 || count < limit as u64 {
@@ -113,7 +120,7 @@ pub async fn send_rows(
         };
         let types = columns.iter().map(|column| column.ty);
         outbox.output.try_message(b'D', |buffer| {
-            encode_row(buffer, &row, types, formats, session, &mut scratch)
+            encode_row(buffer, &row, types, formats, (session, encoding), &mut scratch)
         })?;
         count += 1;
         relieve(outbox, transaction).await?;
@@ -126,7 +133,7 @@ fn encode_row(
     row: &Row,
     types: impl ExactSizeIterator<Item = Type>,
     formats: &Formats,
-    session: &dyn SessionView,
+    (session, encoding): (&dyn SessionView, Encoding),
     scratch: &mut Scratch,
 ) -> SqlResult<()> {
     buffer.put_i16(types.len() as i16);
@@ -140,11 +147,11 @@ fn encode_row(
         } else if let Datum::Text(text) = datum
             && !matches!(ty.oid, types::oid::CHAR | types::oid::JSONPATH)
         {
-            put_value(buffer, text.as_bytes());
+            put_value(buffer, &encoding.encode(text)?);
         } else {
             scratch.text.clear();
             types::output(ty, datum, session, &mut scratch.text)?;
-            put_value(buffer, scratch.text.as_bytes());
+            put_value(buffer, &encoding.encode(&scratch.text)?);
         }
     }
     Ok(())
@@ -195,7 +202,15 @@ mod tests {
         let types = [Type::INT4, Type::INT4, Type::INT4, Type::TEXT].into_iter();
         let formats = Formats::Each(vec![false, true, false, false]);
         let session = crate::session::shared::tests::shared();
-        encode_row(&mut buffer, &row, types, &formats, &session, &mut Scratch::default()).unwrap();
+        encode_row(
+            &mut buffer,
+            &row,
+            types,
+            &formats,
+            (&session, Encoding::UTF8),
+            &mut Scratch::default(),
+        )
+        .unwrap();
         assert_eq!(
             &buffer[..],
             b"\0\x04\0\0\0\x03258\0\0\0\x04\0\0\x01\x02\xff\xff\xff\xff\0\0\0\x03h\xc3\xa9"

@@ -4,8 +4,10 @@
 //! commits before its tag is sent, so that the server may try it again; what else is pending commits at Sync.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use planner::eval::SessionView;
+use planner::types::encoding::Encoding;
 use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 
@@ -15,11 +17,11 @@ use super::serve::Connection;
 use super::simple::Attempts;
 use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
-use crate::session::cursor::{Cursor, Portal, Source, State};
-use crate::session::prepared::{PreparedStatement, changed_result, same_columns};
-use crate::session::rows::{Answer, Complete, RowTag};
+use crate::session::cursor::{Portal, Source, State};
+use crate::session::prepared::PreparedStatement;
+use crate::session::rows::Complete;
 use crate::session::{Body, Session};
-use crate::wire::body::{invalid_utf8, violation};
+use crate::wire::body::violation;
 use crate::wire::{Bind, Parse, Target};
 use planner::parse::command::Command;
 
@@ -85,6 +87,7 @@ impl Connection {
 
     async fn parse(&mut self, parse: Parse) -> Work<()> {
         self.shared.arrive(&parse.query);
+        self.session.check_backslash_quote(&parse.query)?;
         if let Some(prepared) = self.session.prepare_known(&parse.query, &parse.types) {
             if parse.name.is_empty() {
                 self.session.close_statement("");
@@ -112,11 +115,14 @@ impl Connection {
             let mut statement = statements.pop().unwrap_or_else(|| crate::session::Statement {
                 text: parse.query.as_str().into(),
                 offset: 0,
+                query_string: None,
                 body: Body::Empty,
             });
             if statement.offset == 0 {
                 // The plan cache is asked for the whole text, with any white space or semicolon at its end.
                 statement.text = parse.query.as_str().into();
+            } else {
+                statement.query_string = Some(parse.query.as_str().into());
             }
             if parse.name.is_empty() {
                 session.close_statement("");
@@ -140,18 +146,39 @@ impl Connection {
         if self.session.block() == Block::Failed && !is_end && !matches!(statement.statement.body, Body::Empty) {
             return Err(crate::session::block::aborted().into());
         }
+        self.session.expect_values();
         let shared = self.shared.clone();
-        let parameters = protect(async { Ok(parameters(&bind, &statement, &*shared)?) }).await?;
+        let encoding = self.outbox.output.encoding;
+        let parameters = protect(async { Ok(parameters(&bind, &statement, &*shared, encoding)?) }).await?;
         // Formats are checked now, when the client expects it, and kept as it wrote them.
         let columns = self.session.columns_of(&statement);
         Formats::new(&bind.result_formats, columns.map_or(0, |columns| columns.len()))?;
         if bind.portal.is_empty() {
             self.session.close_portal("");
         }
+        // The unnamed portal does not outlive the next statement, nor any portal an implicit transaction's Sync.
+        let may_wait = !bind.portal.is_empty() && self.session.block() == Block::Open && statement.only_reads();
         self.session
-            .store_portal(&bind.portal, statement, parameters, bind.result_formats)?;
+            .store_portal(&bind.portal, statement.clone(), parameters, bind.result_formats)?;
+        if may_wait {
+            self.shared.arrive(&statement.statement.text);
+            self.start_early(&bind.portal).await?;
+        }
         self.outbox.output.bind_complete();
         Ok(())
+    }
+
+    /// Starts a portal at Bind, so that it does not see what the statements between Bind and Execute change.
+    async fn start_early(&mut self, name: &str) -> Work<()> {
+        let deadline = self.deadline();
+        let Connection {
+            reader,
+            session,
+            shared,
+            ..
+        } = self;
+        let work = Box::pin(async { Ok(session.open_portal(name).await?) });
+        guard(reader, shared, deadline, work).await
     }
 
     async fn describe(&mut self, target: Target) -> Work<()> {
@@ -162,22 +189,17 @@ impl Connection {
                     .output
                     .parameter_description(statement.parameters().iter().map(|ty| ty.oid).collect());
                 match self.session.columns_of(&statement) {
-                    Some(columns) => describe(&columns, &Formats::Text, &mut self.outbox),
+                    Some(columns) => describe(&columns, &Formats::Text, &mut self.outbox)?,
                     None => self.outbox.output.no_data(),
                 }
             }
             Target::Portal(name) => {
                 let portal = self.session.portal(&name)?;
                 let formats = portal.formats.clone();
-                let bound = match &portal.source {
-                    Source::Bound(statement, _) => Some(statement.clone()),
-                    Source::Declared(_) => None,
-                };
-                let columns = portal.columns().or_else(|| self.session.columns_of(bound.as_ref()?));
-                match columns {
+                match portal.columns() {
                     Some(columns) => {
                         let formats = Formats::new(&formats, columns.len())?;
-                        describe(&columns, &formats, &mut self.outbox);
+                        describe(&columns, &formats, &mut self.outbox)?;
                     }
                     None => self.outbox.output.no_data(),
                 }
@@ -187,10 +209,16 @@ impl Connection {
     }
 
     async fn execute(&mut self, name: &str, row_limit: usize) -> Work<()> {
+        if self.session.block() == Block::Failed && matches!(self.session.portal(name)?.state, State::Open(_)) {
+            return Err(crate::session::block::aborted().into());
+        }
         let mut portal = self.session.take_portal(name)?;
+        let mut logged = super::log::Statement::default();
         if let Source::Bound(statement, _) = &portal.source {
             self.shared.arrive(&statement.statement.text);
+            logged = super::log::Statement::begin(&self.shared, &statement.statement.text);
         }
+        let began = Instant::now();
         let (executed, is_over) = match copy_of(&portal) {
             Some(statement) => (self.execute_copy(&statement).await?, self.commit_if_last().await?),
             None => {
@@ -200,11 +228,22 @@ impl Connection {
                 (executed, is_over)
             }
         };
+        logged.end(&self.shared);
+        if let Source::Bound(prepared, _) = &portal.source {
+            let (progress, time) = (&mut portal.progress, began.elapsed());
+            match (&executed, &portal.state) {
+                (Executed::Complete(complete), _) => progress.complete(&self.shared, prepared, time, complete),
+                (Executed::Suspended, State::Open(cursor)) => {
+                    progress.suspend((&self.shared, prepared), cursor.tag, time, row_limit as u64);
+                }
+                (Executed::Suspended, State::Ready | State::Done(_)) => {}
+            }
+        }
         self.send_notices();
         match &executed {
             Executed::Complete(complete) => {
                 send_complete(complete, &mut self.outbox);
-                if let State::Ready | State::Open(_) = portal.state {
+                if let State::Ready = portal.state {
                     portal.state = State::Done(complete.clone());
                 }
             }
@@ -311,7 +350,7 @@ async fn run(
     outbox: &mut Outbox,
 ) -> Work<Executed> {
     if let State::Ready = portal.state
-        && let Some(complete) = begin(session, portal, row_limit, is_alone).await?
+        && let Some(complete) = session.start_portal(portal, row_limit, is_alone).await?
     {
         return Ok(Executed::Complete(complete));
     }
@@ -328,8 +367,8 @@ async fn run(
                 Ok(Executed::Suspended)
             }
         }
-        // Asking a finished query again gives no rows; a finished command cannot be run twice.
-        State::Done(Complete::Counted("SELECT", _)) => Ok(Executed::Complete(Complete::Counted("SELECT", 0))),
+        // A portal with rows stays open at its end; a finished command cannot be run twice.
+        State::Done(Complete::Empty) => Ok(Executed::Complete(Complete::Empty)),
         State::Done(_) | State::Ready => Err(SqlError::new(
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
             "portal cannot be run anymore",
@@ -338,59 +377,13 @@ async fn run(
     }
 }
 
-/// Starts a portal. Rows make it open; anything else is complete at once.
-async fn begin(
-    session: &mut Session,
-    portal: &mut Portal,
-    row_limit: usize,
-    is_alone: bool,
-) -> SqlResult<Option<Complete>> {
-    let Source::Bound(prepared, parameters) = &portal.source else {
-        return Ok(None);
-    };
-    let (prepared, parameters) = (prepared.clone(), parameters.clone());
-    let statement = &prepared.statement;
-    let answer = match &statement.body {
-        Body::Empty | Body::Planned(_) => return Ok(Some(Complete::Empty)),
-        Body::Command(command) => session.command(command, statement).await?,
-        Body::Query(parsed) => match session.plan(&prepared).await? {
-            Some(plan) => {
-                let at_once = if is_alone && row_limit == 0 {
-                    session.read_at_once(&plan, &parameters)
-                } else {
-                    Ok(None)
-                };
-                let answer = match at_once {
-                    Ok(None) => session.run(parsed, &plan, parameters).await,
-                    Ok(Some(answer)) => Ok(answer),
-                    Err(error) => Err(error),
-                };
-                answer.map_err(|error| error.shift(statement.offset))?
-            }
-            None => return Ok(Some(Complete::Empty)),
-        },
-    };
-    match answer {
-        Answer::Done(complete) => Ok(Some(complete)),
-        Answer::Rows(mut set) => {
-            // It may have been bound anew since the client was told.
-            if let Some(told) = session.columns_of(&prepared)
-                && !same_columns(Some(&set.columns), Some(&told))
-            {
-                return Err(changed_result());
-            }
-            // A statement that writes is carried out to its end, however few rows the client asks for.
-            if row_limit > 0 && set.tag != RowTag::Counted("SELECT") {
-                set.rows.read_ahead().await;
-            }
-            portal.state = State::Open(Cursor::new(set, false));
-            Ok(None)
-        }
-    }
-}
-
 /// Parameter values as Bind gives them, in the types the statement was bound with.
-fn parameters(bind: &Bind, statement: &PreparedStatement, session: &dyn SessionView) -> SqlResult<Arc<[Datum]>> {
+fn parameters(
+    bind: &Bind,
+    statement: &PreparedStatement,
+    session: &dyn SessionView,
+    encoding: Encoding,
+) -> SqlResult<Arc<[Datum]>> {
     let count = bind.parameters.len();
     let formats = &bind.parameter_formats;
     if formats.len() > 1 && formats.len() != count {
@@ -414,28 +407,31 @@ fn parameters(bind: &Bind, statement: &PreparedStatement, session: &dyn SessionV
             .copied()
             .unwrap_or(0);
         match format {
-            0 => {
-                let text = std::str::from_utf8(bytes).map_err(|error| invalid_utf8(bytes, error.valid_up_to()))?;
-                if text.contains('\0') {
-                    return Err(invalid_utf8(bytes, text.find('\0').unwrap_or(0)));
-                }
-                types::input(*ty, text, session)
-            }
+            0 => encoding
+                .decode(bytes)
+                .and_then(|text| types::input(*ty, &text, session)),
             1 => types::binary_input(*ty, bytes, session),
             code => Err(SqlError::new(
                 SqlState::INVALID_PARAMETER_VALUE,
                 format!("unsupported format code: {code}"),
             )),
         }
-        .map_err(|error| error.context(|| parameter_context(position, bytes, format)))
+        .map_err(|error| {
+            let text = encoding.decode(bytes).ok().filter(|_| format == 0);
+            error.within(parameter_context(&bind.portal, position, text.as_deref()))
+        })
     };
     bind.parameters.iter().zip(types).enumerate().map(value).collect()
 }
 
 /// `unnamed portal parameter $1 = '…'`, as PostgreSQL explains a bad parameter.
-fn parameter_context(position: usize, bytes: &[u8], format: i16) -> String {
-    match std::str::from_utf8(bytes) {
-        Ok(text) if format == 0 && text.len() <= 64 => format!("unnamed portal parameter ${} = '{text}'", position + 1),
-        _ => format!("unnamed portal parameter ${}", position + 1),
+fn parameter_context(portal: &str, position: usize, text: Option<&str>) -> String {
+    let parameter = match portal {
+        "" => format!("unnamed portal parameter ${}", position + 1),
+        name => format!("portal \"{name}\" parameter ${}", position + 1),
+    };
+    match text {
+        Some(text) if text.len() <= 64 => format!("{parameter} = '{text}'"),
+        _ => parameter,
     }
 }

@@ -12,6 +12,7 @@ use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::Reader;
+use super::turns::paced;
 use super::{Stopped, Work};
 use crate::session::shared::{Shared, Stop};
 
@@ -27,7 +28,16 @@ const LOST_GRACE: Duration = Duration::from_secs(10);
 /// # Errors
 /// What the work raises; 57014 when cancelled or timed out, 40003 if a commit was on its way by then; XX000 when it panics;
 /// fatal 57P01 at shutdown.
-pub async fn guard<T>(
+pub async fn guard<T: Send>(
+    reader: &mut Reader,
+    shared: &Shared,
+    deadline: Option<Instant>,
+    work: impl Future<Output = Work<T>> + Send,
+) -> Work<T> {
+    paced(shared, deadline, pin!(watch(reader, shared, deadline, work))).await
+}
+
+async fn watch<T>(
     reader: &mut Reader,
     shared: &Shared,
     deadline: Option<Instant>,

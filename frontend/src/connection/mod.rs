@@ -14,23 +14,30 @@
 //!  K1  A statement's error ends the statement; only a broken stream or FATAL ends the connection.
 //!  K2  A commit that nobody can take back any more is never said to be cancelled: its end is waited for, and if that does not
 //!      come soon, the client is told that the outcome is unknown (40003).
-//!  K3  The server writes before it waits: nothing a client needs stays in the buffer while the server reads.
+//!  K3  ReadyForQuery, errors and notices are written before the server reads again. Other answers wait for Flush, Sync or a full
+//!      buffer, as in PostgreSQL: drivers that pipeline count on it.
 
 pub mod authenticate;
 pub mod client;
 pub mod copy_in;
 pub mod copy_out;
+mod count;
 pub mod deliver;
+mod encryption;
 pub mod extended;
 pub mod guard;
+mod log;
+mod redact;
 pub mod serve;
 pub mod simple;
+mod socket;
 pub mod startup;
+pub mod turns;
 
 use planner::SqlError;
 
 pub use client::{Outbox, Reader};
-pub use serve::{serve, turn_away};
+pub use serve::{serve, serve_in_process, turn_away};
 
 /// Why a piece of work stopped.
 #[derive(Debug)]

@@ -4,14 +4,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use planner::{Severity, SqlError, SqlState};
+use planner::{Severity, SqlError, SqlResult, SqlState};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
+use txn::network::lobby::Seat;
 
 use super::client::{Outbox, Reader};
+use super::socket::{Socket, SocketOptions};
 use super::startup::{self, Client, Wish};
-use super::{Stopped, Work, guard};
+use super::{Stopped, Work, count, guard, log, redact};
 use crate::server::Server;
 use crate::server::tls::Tls;
 use crate::session::Session;
@@ -22,8 +25,8 @@ use crate::session::shared::{Doing, Shared};
 use crate::wire::body::violation;
 use crate::wire::message::{self, Message};
 
-/// Longest time a client may take to authenticate, as PostgreSQL's authentication_timeout.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a client that has sent its startup packet keeps its seat when others wait for one.
+const LOGIN_GRACE: Duration = Duration::from_secs(10);
 
 /// A client's connection once it has a session.
 pub struct Connection {
@@ -40,26 +43,42 @@ pub struct Connection {
     pub(super) skips_to_sync: bool,
     /// Settings the client was last told.
     reported: Arc<Values>,
+    socket: SocketOptions,
 }
 
 /// Serves a client until it leaves.
-pub async fn serve<S>(stream: S, addresses: (SocketAddr, SocketAddr), server: Arc<Server>)
-where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
-    let starting = tokio::time::timeout(STARTUP_TIMEOUT, start(stream, addresses, &server)).await;
-    let Ok(Some((mut connection, _place))) = starting else {
-        return;
-    };
-    if let Err(Stopped::Fatal(error)) = connection.run().await {
+pub async fn serve(stream: TcpStream, addresses: (SocketAddr, SocketAddr), seat: Seat, server: Arc<Server>) {
+    let starting = seat
+        .keep_for(Box::pin(start(Socket::new(stream), addresses, &seat, &server)))
+        .await;
+    drop(seat);
+    if let Some(Some((connection, place))) = starting {
+        Box::pin(run_to_end(connection, place)).await;
+    }
+}
+
+/// Serves a client inside the process, which sends no startup packet, until it leaves.
+pub async fn serve_in_process(client: Client, parameters: Vec<(String, String)>, server: Arc<Server>) {
+    if let Some((connection, place)) = open(client, parameters, SocketOptions::default(), &server).await {
+        Box::pin(run_to_end(connection, place)).await;
+    }
+}
+
+async fn run_to_end(mut connection: Connection, place: startup::Place) {
+    connection.shared.count_in_database(|counts| counts.sessions += 1);
+    let ended = connection.run().await;
+    count::end(&connection.shared, &ended);
+    if let Err(Stopped::Fatal(error)) = ended {
+        log::report(&connection.shared, &error, Severity::Fatal);
         connection.outbox.output.report(&error, Severity::Fatal);
     }
     connection.session.close().await;
     connection.outbox.shutdown().await;
+    drop(place);
 }
 
 /// Tells a client that the node does not serve yet.
-pub async fn turn_away<S>(stream: S, addresses: (SocketAddr, SocketAddr), tls: Option<Arc<Tls>>)
+pub async fn turn_away<S>(stream: S, addresses: (SocketAddr, SocketAddr), seat: Seat, tls: Option<Arc<Tls>>)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -70,30 +89,47 @@ where
         }
     };
     // Who says nothing is not waited for.
-    let _ = tokio::time::timeout(STARTUP_TIMEOUT, told).await;
+    seat.keep_for(Box::pin(told)).await;
 }
 
-async fn start<S>(
-    stream: S,
+async fn start(
+    stream: Socket,
     addresses: (SocketAddr, SocketAddr),
+    seat: &Seat,
     server: &Arc<Server>,
-) -> Option<(Connection, startup::Place)>
-where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
-    let (mut client, parameters) = match startup::negotiate(stream, addresses, server.tls.as_deref()).await {
-        Ok((client, Wish::Session(parameters))) => (client, parameters),
+) -> Option<(Connection, startup::Place)> {
+    let socket = stream.options();
+    let (client, parameters) = match startup::negotiate(stream, addresses, server.tls.as_deref()).await {
+        Ok((client, Wish::Session(parameters))) => {
+            seat.protect(LOGIN_GRACE);
+            (client, parameters)
+        }
         Ok((_, Wish::Cancel { session, secret })) => {
             crate::peers::cancel(&server.services, session, &secret).await;
             return None;
         }
         Err((client, stopped)) => return refuse(client, stopped).await,
     };
+    open(client, parameters, socket, server).await
+}
+
+async fn open(
+    mut client: Client,
+    parameters: Vec<(String, String)>,
+    socket: SocketOptions,
+    server: &Arc<Server>,
+) -> Option<(Connection, startup::Place)> {
     match startup::open(&mut client, parameters, server).await {
         Ok((shared, place)) => {
+            if let Err(error) = check_connection_limit(&shared, server).await {
+                drop(place);
+                return refuse(Some(client), Stopped::Fatal(error)).await;
+            }
+            shared.activity.lock().encryption = client.encryption.clone();
             let (sender, queue) = Notifier::queue();
             let session = Session::new(shared.clone(), server.services.clone(), sender);
             let reported = shared.settings.lock().current().clone();
+            socket.follow(&reported);
             let Client { reader, outbox, .. } = client;
             let connection = Connection {
                 reader,
@@ -103,6 +139,7 @@ where
                 queue,
                 skips_to_sync: false,
                 reported,
+                socket,
             };
             Some((connection, place))
         }
@@ -110,9 +147,28 @@ where
     }
 }
 
+/// 53300 if the role has more sessions on all nodes than it may, this one included. As in PostgreSQL, two that begin at once
+/// for the last place may both be refused.
+async fn check_connection_limit(shared: &Shared, server: &Server) -> SqlResult<()> {
+    let id = shared.roles().authenticated;
+    let catalog = shared.catalog.lock().clone();
+    let role = catalog.roles.get(&id).filter(|role| !role.superuser);
+    let Some((limit, name)) = role.and_then(|role| Some((role.connection_limit?, &role.name))) else {
+        return Ok(());
+    };
+    let sessions = crate::peers::activities(&server.services).await;
+    if sessions.iter().filter(|session| session.role == id).count() > limit as usize {
+        let message = format!("too many connections for role \"{name}\"");
+        return Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message));
+    }
+    Ok(())
+}
+
 async fn refuse<T>(client: Option<Client>, stopped: Stopped) -> Option<T> {
     if let (Some(mut client), Stopped::Fatal(error) | Stopped::Error(error)) = (client, stopped) {
-        tracing::debug!(client = %client.address, %error, "connection refused");
+        metrics::counter!("cambium_failed_logins_total", "port" => "sql").increment(1);
+        log::refusal(client.address, &error);
+        count::refusal(&error);
         client.outbox.output.report(&error, Severity::Fatal);
         client.outbox.shutdown().await;
     }
@@ -123,15 +179,15 @@ impl Connection {
     async fn run(&mut self) -> Work<()> {
         self.ready();
         loop {
+            if self.outbox.output.is_due() {
+                self.outbox.flush().await?;
+            }
             let frame = match self.reader.ready_frame()? {
                 Some(frame) => frame,
-                None => {
-                    self.outbox.flush().await?;
-                    self.wait().await?
-                }
+                None => self.wait().await?,
             };
             let tag = frame.tag;
-            match Message::decode(frame) {
+            match Message::decode(frame, self.outbox.output.encoding) {
                 Ok(Message::Terminate) => return Ok(()),
                 Ok(message) => self.handle(message).await?,
                 Err(error) => self.malformed(tag, error).await?,
@@ -217,6 +273,12 @@ impl Connection {
     /// Tells the client of an error, after undoing its statement.
     pub(super) async fn report(&mut self, error: SqlError) {
         let error = self.settle_error(error).await;
+        // Both before the rollback, which may restore another role and other settings.
+        log::report(&self.shared, &error, Severity::Error);
+        count::error(&self.shared, &error);
+        let error = redact::lock_names(&self.shared, error);
+        // Undoing the statement may change client_encoding back, which the client hears only after the error.
+        let encoding = self.outbox.output.encoding;
         let undone = guard::protect(async {
             self.session.fail().await;
             Ok(())
@@ -225,8 +287,7 @@ impl Connection {
             tracing::error!(session = self.shared.identity.id, error = %failure, "rollback failed");
         }
         self.send_notices();
-        let fields = error.fields();
-        tracing::debug!(session = self.shared.identity.id, code = fields.code.0, message = %fields.message, "statement failed");
+        self.outbox.output.encoding = encoding;
         self.outbox.output.report(&error, Severity::Error);
     }
 
@@ -254,8 +315,10 @@ impl Connection {
         guard::guard(reader, shared, deadline, settled).await
     }
 
-    /// Sends notices raised since the last time, as far as client_min_messages asks for them.
+    /// Sends notices raised since the last time, as far as client_min_messages asks for them. Every statement ends with this, so
+    /// it is also where a new client_encoding takes effect.
     pub(super) fn send_notices(&mut self) {
+        self.outbox.output.encoding = self.shared.settings.lock().current().style.encoding;
         let notices = std::mem::take(&mut *self.shared.notices.lock());
         if notices.is_empty() {
             return;
@@ -265,6 +328,7 @@ impl Connection {
             .show("client_min_messages")
             .map_or(Severity::Notice, |level| severity_of(&level));
         for notice in notices {
+            log::report(&self.shared, &notice.report, notice.severity);
             // INFO is always sent; the others from the wanted level on.
             if notice.severity == Severity::Info || notice.severity >= wanted {
                 self.outbox.output.report(&notice.report, notice.severity);
@@ -300,6 +364,7 @@ impl Connection {
                 self.outbox.output.parameter_status(setting.name, current.get(position));
             }
         }
+        self.socket.follow(&current);
         self.reported = current;
     }
 

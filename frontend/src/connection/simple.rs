@@ -11,6 +11,7 @@ use super::{Outbox, Stopped, Work};
 use crate::session::block::Block;
 use crate::session::cursor::Cursor;
 use crate::session::planned::Planned;
+use crate::session::prepared::no_parameter;
 use crate::session::rows::{Answer, Complete};
 use crate::session::{Body, Session, Statement};
 use planner::parse::command::Command;
@@ -41,8 +42,9 @@ impl Connection {
     pub(super) async fn query(&mut self, text: &str) -> Work<()> {
         self.shared.arrive(text);
         self.session.close_portal("");
+        let logged = super::log::Statement::begin(&self.shared, text);
         match self.statements(text).await {
-            Ok(()) => {}
+            Ok(()) => logged.end(&self.shared),
             Err(Stopped::Error(error)) => self.report(error).await,
             Err(stopped) => return Err(stopped),
         }
@@ -51,11 +53,13 @@ impl Connection {
     }
 
     async fn statements(&mut self, text: &str) -> Work<()> {
+        self.session.check_backslash_quote(text)?;
         if let Some(planned) = self.session.find_plan(text) {
             let cached = planned.statement.clone();
             let statement = Statement {
                 text: cached.parsed.text.clone(),
                 offset: 0,
+                query_string: None,
                 body: Body::Planned(planned),
             };
             let place = if self.session.block() == Block::Idle {
@@ -90,6 +94,7 @@ impl Connection {
     }
 
     async fn statement(&mut self, statement: &Statement, place: Place) -> Work<()> {
+        let began = Instant::now();
         let complete = match &statement.body {
             Body::Command(command) if matches!(**command, Command::Copy(_)) => {
                 let Command::Copy(copy) = &**command else { return Ok(()) };
@@ -101,6 +106,7 @@ impl Connection {
             }
             _ => self.attempts(statement, place).await?,
         };
+        self.shared.count_statement(statement, None, began.elapsed(), &complete);
         self.send_notices();
         send_complete(&complete, &mut self.outbox);
         Ok(())
@@ -153,11 +159,21 @@ impl Connection {
 
     /// Whether a failed statement can be run again without anyone noticing.
     pub(super) fn may_retry(&mut self, error: &SqlError, mark: crate::wire::output::Mark, attempts: &Attempts) -> bool {
-        let is_undone = matches!(
-            error.code(),
-            SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED
-        );
-        is_undone && attempts.may_go_on() && self.session.block() == Block::Idle && self.outbox.output.take_back(mark)
+        let advisory = &self.session.services().registry.advisory;
+        let is_undone = match error.code() {
+            SqlState::SERIALIZATION_FAILURE => true,
+            // A lock that the session keeps may be part of the cycle, which would then close again each time.
+            SqlState::DEADLOCK_DETECTED => !advisory.has_lasting(self.shared.identity.id),
+            _ => false,
+        };
+        let is_retried = is_undone
+            && attempts.may_go_on()
+            && self.session.block() == Block::Idle
+            && self.outbox.output.take_back(mark);
+        if is_retried {
+            super::count::retry(&self.shared, error);
+        }
+        is_retried
     }
 
     /// Undoes an attempt.
@@ -247,7 +263,7 @@ async fn run(session: &mut Session, statement: &Statement, is_alone: bool, outbo
         Answer::Done(complete) => Ok(complete),
         Answer::Rows(set) => {
             let formats = if set.is_binary { Formats::Binary } else { Formats::Text };
-            describe(&set.columns, &formats, outbox);
+            describe(&set.columns, &formats, outbox)?;
             let mut cursor = Cursor::new(set, false);
             let shared = session.shared.clone();
             let transaction = session.transaction();
@@ -255,12 +271,4 @@ async fn run(session: &mut Session, statement: &Statement, is_alone: bool, outbo
             Ok(cursor.tag.complete(count))
         }
     }
-}
-
-/// 42P02: a simple query has no parameters.
-fn no_parameter(position: usize) -> SqlError {
-    SqlError::new(
-        SqlState::UNDEFINED_PARAMETER,
-        format!("there is no parameter ${}", position + 1),
-    )
 }

@@ -5,16 +5,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use planner::catalog::{Catalog, Role, acl};
+use planner::system::Encryption;
 use planner::{SqlError, SqlResult, SqlState};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::client::{Outbox, Reader};
 use super::{Stopped, Work, authenticate};
-use crate::server::Server;
 use crate::server::tls::Tls;
+use crate::server::{Server, credentials};
 use crate::session::registry::Registry;
-use crate::session::settings::{SETTINGS, Settings};
+use crate::session::settings::{SETTINGS, Settings, Source};
 use crate::session::shared::{Identity, Shared, now};
+use crate::wire::body::violation;
 use crate::wire::startup::{self, Startup};
 
 /// Both halves of a client's socket.
@@ -29,6 +31,10 @@ pub struct Client {
     pub local: SocketAddr,
     /// The certificate its TLS session was opened with, as PEM, for channel binding.
     pub certificate: Option<Arc<[u8]>>,
+    /// What `pg_stat_ssl` shows.
+    pub encryption: Encryption,
+    /// The role that a client inside the process has already proved to be.
+    pub authenticated_role: Option<u32>,
 }
 
 /// A place in the registry, given back when the connection ends however it ends.
@@ -57,10 +63,25 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let mut client = plain(stream, addresses);
+    if tls.is_some()
+        && client
+            .reader
+            .begins_with_tls()
+            .await
+            .map_err(|stopped| (None, stopped))?
+    {
+        let has_protocol;
+        (client, has_protocol) = encrypt(client, tls).await.map_err(|stopped| (None, stopped))?;
+        // Without an SSLRequest only ALPN shows that the client meant to reach a database.
+        if !has_protocol {
+            let message = "received direct SSL connection request without ALPN protocol negotiation extension";
+            return Err((Some(client), fatal(SqlState::PROTOCOL_VIOLATION, message)));
+        }
+    }
     loop {
-        match step(&mut client, tls.is_some()).await {
+        match step(&mut client, tls).await {
             Ok(Step::Again) => {}
-            Ok(Step::Encrypt) => client = encrypt(client, tls).await.map_err(|stopped| (None, stopped))?,
+            Ok(Step::Encrypt) => (client, _) = encrypt(client, tls).await.map_err(|stopped| (None, stopped))?,
             Ok(Step::Wish(wish)) => return Ok((client, wish)),
             Err(stopped) => return Err((Some(client), stopped)),
         }
@@ -97,13 +118,15 @@ where
         address,
         local,
         certificate: None,
+        encryption: Encryption::Plain,
+        authenticated_role: None,
     }
 }
 
-async fn step(client: &mut Client, has_tls: bool) -> Work<Step> {
+async fn step(client: &mut Client, tls: Option<&Tls>) -> Work<Step> {
     match client.reader.startup().await? {
         Startup::Ssl => {
-            let is_offered = has_tls && client.certificate.is_none();
+            let is_offered = tls.is_some() && client.certificate.is_none();
             // Bytes sent before the answer would slip in front of the encrypted ones.
             if client.reader.has_input() {
                 return Err(fatal(
@@ -125,6 +148,14 @@ async fn step(client: &mut Client, has_tls: bool) -> Work<Step> {
             SqlState::FEATURE_NOT_SUPPORTED,
             format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.0"),
         )),
+        // Cancel requests are exempt: libpq 15 never encrypts them.
+        Startup::Session { .. } if client.certificate.is_none() && tls.is_some_and(|tls| tls.is_required) => {
+            let error = SqlError::new(
+                SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+                "this server requires TLS",
+            );
+            Err(Stopped::Fatal(error.hint("Connect with sslmode=require or stricter.")))
+        }
         Startup::Session { minor, parameters } => {
             let unknown: Vec<&str> = parameters
                 .iter()
@@ -139,15 +170,25 @@ async fn step(client: &mut Client, has_tls: bool) -> Work<Step> {
     }
 }
 
-async fn encrypt(client: Client, tls: Option<&Tls>) -> Work<Client> {
+/// Does the TLS handshake. Also says whether ALPN selected our protocol.
+async fn encrypt(client: Client, tls: Option<&Tls>) -> Work<(Client, bool)> {
     let Some(tls) = tls else {
         return Err(Stopped::Lost);
     };
     let stream = tokio::io::join(client.reader.into_half(), client.outbox.into_half());
-    let stream = tls.acceptor.accept(stream).await?;
+    let offer = tls.offer();
+    let stream = offer.sql.accept(stream).await.inspect_err(|error| {
+        super::log::refusal(
+            client.address,
+            &violation(format!("could not accept SSL connection: {error}")),
+        );
+    })?;
+    let has_protocol = stream.get_ref().1.alpn_protocol().is_some();
+    let encryption = super::encryption::describe(stream.get_ref().1);
     let mut encrypted = plain(stream, (client.address, client.local));
-    encrypted.certificate = Some(tls.certificate.clone());
-    Ok(encrypted)
+    encrypted.encryption = encryption;
+    encrypted.certificate = Some(offer.certificate.clone());
+    Ok((encrypted, has_protocol))
 }
 
 /// Authenticates a client and makes its session known; the answer up to ReadyForQuery is in the outbox.
@@ -161,26 +202,33 @@ pub async fn open(
 ) -> Work<(Arc<Shared>, Place)> {
     let wanted = Wanted::new(parameters).map_err(Stopped::Fatal)?;
     let registry = server.services.registry.clone();
-    let place = registry
-        .reserve()
-        .map(|id| Place {
-            registry: registry.clone(),
-            id,
-        })
-        .map_err(Stopped::Fatal)?;
+    registry.check_room().map_err(Stopped::Fatal)?;
     let planner = &server.services.planner;
     let mut catalog = planner.catalog().await.map_err(Stopped::Fatal)?;
     if catalog.role(&wanted.user).is_none() || catalog.database(&wanted.database).is_none() {
         // They may have been made on another node a moment ago.
         catalog = planner.newest_catalog().await.map_err(Stopped::Fatal)?;
     }
-    authenticate::authenticate(client, catalog.role(&wanted.user), &wanted.user, server).await?;
+    let named = catalog.role(&wanted.user);
+    match client.authenticated_role {
+        None => authenticate::authenticate(client, named, &wanted.user, server).await?,
+        Some(id) if named.is_some_and(|role| role.id == id) => {}
+        Some(_) => return Err(Stopped::Fatal(credentials::wrong_password(&wanted.user))),
+    }
     let role = check_role(&catalog, &wanted).map_err(Stopped::Fatal)?;
+    // Only now: clients that never finish their login must not use up the sessions.
+    let reserved = match role.superuser {
+        true => registry.reserve_for_superuser(),
+        false => registry.reserve(),
+    };
+    let place = Place {
+        id: reserved.map_err(Stopped::Fatal)?,
+        registry: registry.clone(),
+    };
     let settings = wanted.settings(role, &catalog, server).map_err(Stopped::Fatal)?;
     let identity = Identity {
         id: place.id,
         secret: rand::random(),
-        user: role.name.clone(),
         database: wanted.database,
         client: Some(client.address),
         server: Some(client.local),
@@ -189,11 +237,11 @@ pub async fn open(
     let shared = Arc::new(Shared::new(
         identity,
         settings,
-        role.superuser,
         catalog.clone(),
         Arc::downgrade(&server.services),
     ));
     registry.enter(shared.clone());
+    client.outbox.output.encoding = shared.settings.lock().current().style.encoding;
     for setting in SETTINGS.iter().filter(|setting| setting.is_reported) {
         client
             .outbox
@@ -239,37 +287,42 @@ impl Wanted {
     }
 
     fn settings(&self, role: &Role, catalog: &Catalog, server: &Server) -> SqlResult<Settings> {
-        let mut settings = Settings::default();
+        let mut settings = Settings::of_role(role.id, catalog);
         settings.set_base("max_connections", &server.services.registry.count_max().to_string());
-        // The last one counts: those of the database, of the role, of the role there, of the client.
+        let reserved_count = server.services.registry.reserved_count();
+        settings.set_base("superuser_reserved_connections", &reserved_count.to_string());
+        settings.set_base(
+            "authentication_timeout",
+            &server.authentication_timeout.as_secs().to_string(),
+        );
+        settings.set_base("ssl", if server.tls.is_some() { "on" } else { "off" });
+        // The last one counts.
         let database = catalog.database(&self.database);
-        let of_role = |id: u32| role.settings.get(&id).into_iter().flatten();
-        let kept = database.into_iter().flat_map(|database| &database.settings);
-        let kept = kept
-            .chain(of_role(0))
-            .chain(database.into_iter().flat_map(|database| of_role(database.id)));
-        for (name, value) in kept {
-            // They were checked when they were made; one that is refused now must not lock everybody out.
-            if let Err(error) = settings.set_startup(name, value, true) {
-                tracing::warn!(%error, setting = %name, "a setting of a role or database is left out");
+        let stored = [
+            (Source::Database, database.map(|database| &database.settings)),
+            (Source::Role, role.settings.get(&0)),
+            (
+                Source::RoleInDatabase,
+                database.and_then(|database| role.settings.get(&database.id)),
+            ),
+        ];
+        for (source, list) in stored {
+            for (name, value) in list.into_iter().flatten() {
+                // They were checked when they were made; one that is refused now must not lock everybody out.
+                if let Err(error) = settings.set_startup(name, value, source, catalog) {
+                    tracing::warn!(%error, setting = %name, "a setting of a role or database is left out");
+                }
             }
         }
         for (name, value) in &self.settings {
-            settings.set_startup(name, value, role.superuser)?;
+            settings.set_startup(name, value, Source::Client, catalog)?;
         }
         Ok(settings)
     }
 }
 
 fn check_role<'a>(catalog: &'a Catalog, wanted: &Wanted) -> SqlResult<&'a Role> {
-    let invalid = |message: String| SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
-    let user = &wanted.user;
-    let role = catalog
-        .role(user)
-        .ok_or_else(|| invalid(format!("role \"{user}\" does not exist")))?;
-    if !role.login {
-        return Err(invalid(format!("role \"{user}\" is not permitted to log in")));
-    }
+    let role = credentials::may_log_in(catalog.role(&wanted.user), &wanted.user)?;
     let database = &wanted.database;
     let Some(found) = catalog.database(database) else {
         return Err(SqlError::new(

@@ -18,8 +18,8 @@ pub enum Ask {
         session: u32,
         /// End it.
         is_final: bool,
-        /// Role that asks, unless it is a superuser.
-        role: Option<String>,
+        /// OID of the role that asks, unless it is a superuser.
+        role: Option<u32>,
     },
     /// A client's cancel request.
     Cancel {
@@ -92,5 +92,18 @@ impl Answer {
     /// What is said about an answer that does not fit its question.
     pub fn unexpected(self) -> TxnError {
         TxnError::Corrupted(format!("an answer of another node does not fit: {self:?}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_messages() {
+        golden::Layouts::default()
+            .of::<Ask>()
+            .of::<Answer>()
+            .check("src/peers/golden_messages.txt");
     }
 }

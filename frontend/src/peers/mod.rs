@@ -15,6 +15,7 @@ mod temporary;
 use std::sync::Arc;
 use std::time::Duration;
 
+use planner::catalog::role::SIGNAL_BACKEND;
 use planner::system::Activity;
 use txn::{ServiceId, TxnError, node_of_session};
 
@@ -91,9 +92,9 @@ fn activities_here(services: &Services) -> Vec<Activity> {
 /// # Errors
 /// [`TxnError::Unavailable`] if its node does not answer.
 pub async fn signal(services: &Services, by: &Shared, session: u32, stop: Stop) -> Result<Signalled, TxnError> {
-    let role = (!by.is_superuser()).then(|| by.identity.user.clone());
+    let role = (!by.is_superuser()).then(|| by.roles().current());
     if is_here(services, session) {
-        return Ok(signal_here(services, session, stop, role.as_deref()));
+        return Ok(signal_here(services, session, stop, role));
     }
     let signal = Ask::Signal {
         session,
@@ -112,11 +113,16 @@ fn is_here(services: &Services, session: u32) -> bool {
     node.has_numbered(session) || !node.peers().contains(&node_of_session(session))
 }
 
-fn signal_here(services: &Services, session: u32, stop: Stop, role: Option<&str>) -> Signalled {
+fn signal_here(services: &Services, session: u32, stop: Stop, role: Option<u32>) -> Signalled {
     let Some(target) = services.registry.get(session) else {
         return Signalled::Nobody;
     };
-    if role.is_some_and(|role| role != target.identity.user) {
+    let (catalog, owner) = (
+        services.planner.last_catalog().unwrap_or_default(),
+        target.roles().authenticated,
+    );
+    let may_signal = |role| catalog.has_role(role, owner) || catalog.has_role(role, SIGNAL_BACKEND);
+    if role.is_some_and(|role| catalog.is_superuser(owner) || !may_signal(role)) {
         return Signalled::Forbidden;
     }
     target.stop(stop);

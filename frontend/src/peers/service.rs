@@ -43,7 +43,7 @@ async fn answer(services: &Arc<Services>, ask: Ask) -> Option<Answer> {
             role,
         } => {
             let stop = if is_final { Stop::Terminate } else { Stop::Cancel };
-            Answer::Signal(signal_here(services, session, stop, role.as_deref()))
+            Answer::Signal(signal_here(services, session, stop, role))
         }
         Ask::Cancel { session, secret } => {
             cancel_here(services, session, &secret);

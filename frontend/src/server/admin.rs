@@ -11,17 +11,15 @@
 //!   GET    /admin/settings                    PUT /admin/settings  {"replicas": 3, "dead_ms": 300000, …}
 //!   POST   /admin/orders                      any of these at once: [{"drain": 2}, {"split": 1}, {"move": {"shard": 1, "to": 4}}, …]
 //!   GET    /admin/digests                     this node's replicas, a hash each: equal wherever as much is applied
+//!   POST   /admin/snapshots…                  what `cambium backup` reads; see `backup/routes.rs`
 //! ```
 //!
-//! Whoever can open a connection may look. Changes are taken from programs on this machine only: there is no password here, and
-//! elsewhere the same can be done in SQL (`cambium.drain_node(…)`). So are questions for digests, which read all there is.
+//! Who may use these routes is decided in `authorize.rs`.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, Path, Request, State};
-use axum::http::{HeaderMap, StatusCode};
-use axum::middleware::{self, Next};
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -32,13 +30,13 @@ use txn::{Node, TxnError};
 use super::http::Pages;
 use crate::orders::{Move, Order};
 
-/// What browsers add to the requests of web pages, and proxies to those of others. Where a page only looks, it has no origin.
-const NOT_OURS: [&str; 4] = ["origin", "sec-fetch-site", "forwarded", "x-forwarded-for"];
+/// The route that only looks, and is guarded like a change.
+pub(super) const DIGESTS: &str = "/admin/digests";
 /// The state of a node that is out of the cluster for ever.
 const HAS_LEFT: &str = "decommissioned";
 
-/// The routes.
-pub fn router() -> Router<Pages> {
+/// The routes, without a check of who asks.
+pub(super) fn router() -> Router<Pages> {
     Router::new()
         .route("/admin/cluster", get(cluster))
         .route("/admin/health", get(health))
@@ -59,32 +57,12 @@ pub fn router() -> Router<Pages> {
         .route("/admin/moves", get(moves))
         .route("/admin/settings", get(settings).put(set_settings))
         .route("/admin/orders", post(orders))
-        .route("/admin/digests", get(digests))
-        .route_layer(middleware::from_fn(check_asker))
-}
-
-/// Whether a program on this machine asks: not a web page that is open there, and nobody behind a proxy.
-fn is_ours(peer: SocketAddr, headers: &HeaderMap) -> bool {
-    // Who listens at [::] sees 127.0.0.1 as ::ffff:127.0.0.1.
-    peer.ip().to_canonical().is_loopback() && !NOT_OURS.iter().any(|name| headers.contains_key(*name))
-}
-
-/// Lets changes pass that are ours to make, and whatever only looks.
-async fn check_asker(
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    request: Request,
-    next: Next,
-) -> Result<Response, Refusal> {
-    if !request.method().is_safe() && !is_ours(peer, request.headers()) {
-        let text = "changes are taken from programs on the node's own machine, not from web pages or through proxies; \
-                    elsewhere use SQL: SELECT cambium.drain_node(1)";
-        return Err(Refusal(StatusCode::FORBIDDEN, text.into()));
-    }
-    Ok(next.run(request).await)
+        .route(DIGESTS, get(digests))
+        .merge(crate::backup::routes::router())
 }
 
 /// Why a request is not answered.
-struct Refusal(StatusCode, String);
+pub(crate) struct Refusal(pub(crate) StatusCode, pub(crate) String);
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
@@ -105,7 +83,7 @@ impl From<TxnError> for Refusal {
 
 type Answer = Result<Json<Value>, Refusal>;
 
-fn open_node(pages: &Pages) -> Result<Arc<Node>, Refusal> {
+pub(crate) fn open_node(pages: &Pages) -> Result<Arc<Node>, Refusal> {
     let starting = || {
         Refusal(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -259,11 +237,7 @@ fn encoded_settings(overview: &Overview) -> Answer {
     Ok(Json(settings))
 }
 
-async fn digests(State(pages): State<Pages>, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Answer {
-    if !is_ours(peer, &headers) {
-        let text = "digests are made for programs on the node's own machine only: all data is read for them";
-        return Err(Refusal(StatusCode::FORBIDDEN, text.into()));
-    }
+async fn digests(State(pages): State<Pages>) -> Answer {
     let node = open_node(&pages)?;
     let digests = tokio::task::spawn_blocking(move || node.digests()).await;
     let digests = digests.map_err(|error| Refusal(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))??;
@@ -422,26 +396,4 @@ pub fn gauges(node: &Arc<Node>) {
         metrics::gauge!("cambium_shard_lag_entries", "shard" => name).set(lag as f64);
     }
     metrics::gauge!("cambium_moves").set(overview.moves.len() as f64);
-}
-
-#[cfg(test)]
-mod tests {
-    use axum::http::HeaderValue;
-
-    use super::*;
-
-    #[test]
-    fn only_programs_on_this_machine_are_ours() {
-        let from = |address: [u8; 4]| SocketAddr::from((address, 40_000));
-        let mut headers = HeaderMap::new();
-        headers.insert("host", HeaderValue::from_static("127.0.0.1:8080"));
-        assert!(is_ours(from([127, 0, 0, 1]), &headers));
-        assert!(is_ours("[::ffff:127.0.0.1]:40000".parse().unwrap(), &headers));
-        assert!(!is_ours(from([10, 0, 0, 9]), &headers));
-        for name in NOT_OURS {
-            let mut headers = headers.clone();
-            headers.insert(name, HeaderValue::from_static("null"));
-            assert!(!is_ours(from([127, 0, 0, 1]), &headers), "{name}");
-        }
-    }
 }

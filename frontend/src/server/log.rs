@@ -24,7 +24,8 @@ use tracing_subscriber::registry::LookupSpan;
 /// What is logged unless `RUST_LOG` says otherwise: what goes wrong, and what happens to a cluster. Raft warns of each heartbeat
 /// that a dead node does not answer, and calls it an error if nobody waits for an answer any more; that a node is dead, or a group
 /// has stopped, is said once elsewhere.
-const LOGGED: &str = "warn,openraft=error,openraft::raft=off,txn::cluster=info,txn::replica=info";
+const LOGGED: &str = "warn,openraft=error,openraft::raft=off,txn::cluster=info,txn::replica=info,frontend::connection::log=info,\
+     frontend::server::reload=info";
 
 /// The node of this process, once it has a number.
 static NODE: OnceLock<u64> = OnceLock::new();

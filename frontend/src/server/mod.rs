@@ -1,14 +1,31 @@
 //! Server: the listeners, what connections share, and how it all ends.
 
+pub mod access;
 pub mod admin;
+mod authorize;
+mod bounds;
+pub mod credentials;
+pub mod damage;
+pub(crate) mod expiry;
+mod gauges;
 pub mod http;
+pub mod http_port;
+mod initial_password;
+mod leaving;
 pub mod log;
+pub mod memory;
+pub(crate) mod node_credentials;
 pub mod node_port;
 pub mod options;
+pub mod overload;
+mod reload;
+pub mod repair;
 pub mod run;
+pub(crate) mod secrets;
 pub mod tls;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::session::Services;
 
@@ -30,6 +47,8 @@ pub struct Server {
     pub services: Arc<Services>,
     /// Policy.
     pub authentication: Authentication,
+    /// How long a client may take to log in.
+    pub authentication_timeout: Duration,
     /// TLS, if there is a certificate.
     pub tls: Option<Arc<tls::Tls>>,
 }

@@ -2,41 +2,88 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use anyhow::{Result, bail};
 use tokio::net::TcpListener;
 use txn::cluster::NodeAddresses;
-use txn::network::{Certificates, NetworkConfig, Security};
+use txn::network::{NetworkConfig, NetworkError, Security};
 
+use super::Authentication;
+use super::access::OFF;
 use super::options::Start;
 use super::run::bind;
 
 /// Where a node listens for others if nothing else is said.
 const DEFAULT: &str = "127.0.0.1:7070";
 
-/// The port for other nodes; none where a single node found it taken.
-pub struct NodePort(Option<TcpListener>);
+/// What a node lacks that demands passwords and has an unprotected node port.
+const NEEDS_CREDENTIAL: &str =
+    "where passwords are demanded, nodes need --certs DIR or --cluster-secret-file FILE to talk to each other";
+
+/// The port for other nodes, and its protection.
+pub struct NodePort {
+    /// `None` where it is switched off, lacks a credential, or a single node found it taken.
+    listener: Option<TcpListener>,
+    security: Security,
+    lacks_credential: bool,
+}
 
 impl NodePort {
-    /// Listens.
+    /// Listens. A node that demands passwords and has no credential for this port leaves it closed: whoever joined would
+    /// get all the data.
     ///
     /// # Errors
-    /// With a sentence for the operator, unless the port is the default one and the node may do without.
-    pub async fn bind(start: &Start) -> Result<NodePort> {
+    /// With a sentence for the operator, unless the node may do without the port.
+    pub async fn bind(start: &Start, security: Security, authentication: Authentication) -> Result<NodePort> {
+        let demands_passwords = authentication == Authentication::Scram;
+        let is_off = start.node.as_deref() == Some(OFF);
+        let lacks_credential = !is_off && demands_passwords && matches!(security, Security::Loopback);
+        let listener = if is_off || lacks_credential {
+            match (!start.join.is_empty(), is_off) {
+                (true, true) => bail!("--join and --node off exclude each other"),
+                (true, false) => bail!("--join: {NEEDS_CREDENTIAL}"),
+                (false, true) => {}
+                (false, false) => tracing::warn!("the node port stays closed: {NEEDS_CREDENTIAL}"),
+            }
+            None
+        } else {
+            if demands_passwords && matches!(security, Security::Insecure) {
+                tracing::warn!("--insecure-node-port: whoever reaches the node port gets all data without a password");
+            }
+            Self::listen(start).await?
+        };
+        Ok(NodePort {
+            listener,
+            security,
+            lacks_credential,
+        })
+    }
+
+    /// Returns a function that words an error of opening the node for the operator.
+    pub fn explainer(&self) -> impl Fn(NetworkError) -> anyhow::Error + use<> {
+        let lacks_credential = self.lacks_credential;
+        move |error| match error {
+            NetworkError::NoPort(node) if lacks_credential => {
+                anyhow::anyhow!("the data directory is that of node {node} of a cluster: {NEEDS_CREDENTIAL}")
+            }
+            other => other.into(),
+        }
+    }
+
+    async fn listen(start: &Start) -> Result<Option<TcpListener>> {
         if let Some(address) = &start.node {
-            return Ok(NodePort(Some(bind("node", address).await?)));
+            return Ok(Some(bind("node", address).await?));
         }
         match TcpListener::bind(DEFAULT).await {
-            Ok(listener) => Ok(NodePort(Some(listener))),
+            Ok(listener) => Ok(Some(listener)),
             // Several single nodes on a machine are common, and most of them never have company.
-            Err(error) if error.kind() == ErrorKind::AddrInUse && start.join.is_none() => {
+            Err(error) if error.kind() == ErrorKind::AddrInUse && start.join.is_empty() => {
                 tracing::warn!(
                     "port {DEFAULT} is in use: no node can join this one; choose another port with --node HOST:PORT"
                 );
-                Ok(NodePort(None))
+                Ok(None)
             }
-            Err(_) => Ok(NodePort(Some(bind("node", DEFAULT).await?))),
+            Err(_) => Ok(Some(bind("node", DEFAULT).await?)),
         }
     }
 
@@ -47,26 +94,23 @@ impl NodePort {
             is_apart: true,
             addresses: NodeAddresses::default(),
             security: Security::Loopback,
-            join: None,
+            join: Vec::new(),
+            repairs: Default::default(),
             domain: None,
+            hold_version: None,
         }
     }
 
     /// What the cluster has to know of this node, which also listens at these addresses.
     ///
     /// # Errors
-    /// Certificates that cannot be used, or an address that others could not dial.
-    pub fn config(self, start: &Start, sql: SocketAddr, http: SocketAddr) -> Result<NetworkConfig> {
-        let security = match &start.certs {
-            Some(_) if start.insecure_node_port => bail!("--certs and --insecure-node-port exclude each other"),
-            Some(directory) => Security::Certificates(Arc::new(Certificates::load(directory)?)),
-            None if start.insecure_node_port => Security::Insecure,
-            None => Security::Loopback,
-        };
-        if let Some(join) = start.join.as_deref().filter(|join| !is_address(join)) {
+    /// An address that others could not dial.
+    pub fn config(self, start: &Start, sql: SocketAddr, http: Option<SocketAddr>) -> Result<NetworkConfig> {
+        let join: Vec<String> = start.join.iter().map(|seed| seed.trim().to_owned()).collect();
+        if let Some(join) = join.iter().find(|join| !is_address(join)) {
             bail!("--join {join}: expected HOST:PORT");
         }
-        let node = match &self.0 {
+        let node = match &self.listener {
             Some(listener) => advertised(start.advertise.as_deref(), listener.local_addr()?)?,
             None => String::new(),
         };
@@ -79,16 +123,18 @@ impl NodePort {
             }
         };
         Ok(NetworkConfig {
-            listener: self.0,
+            listener: self.listener,
             is_apart: false,
             addresses: NodeAddresses {
                 sql: elsewhere(sql),
-                http: elsewhere(http),
+                http: http.map(elsewhere).unwrap_or_default(),
                 node,
             },
-            security,
-            join: start.join.clone(),
+            security: self.security,
+            join,
+            repairs: Default::default(),
             domain: start.domain.clone(),
+            hold_version: start.hold_version.map(txn::Version),
         })
     }
 }

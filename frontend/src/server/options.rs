@@ -6,9 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use super::access::Access;
 use super::log::LogFormat;
+use crate::backup::{Backup, Restore};
 use crate::tools::cert::Cert;
 use crate::tools::node::NodeTool;
+use crate::tools::recover::{DataDirectory, Recover};
 use crate::tools::shard::ShardTool;
 
 /// Command line of `cambium`.
@@ -29,6 +32,14 @@ pub struct Options {
 pub enum Command {
     /// Starts a node.
     Start(Box<Start>),
+    /// Prepares an empty data directory to found a new cluster, for a first node that is started with --join like the others.
+    Init(DataDirectory),
+    /// Makes a stopped node a cluster of one, after a majority of the nodes is lost for good. Cannot be undone.
+    Recover(Recover),
+    /// Backs up a running cluster to a directory or to S3-compatible storage; lists and verifies backups.
+    Backup(Backup),
+    /// Makes the data directory of a new cluster from backups.
+    Restore(Restore),
     /// Lists the nodes of a cluster, and tells them what to be.
     #[command(subcommand)]
     Node(NodeTool),
@@ -64,18 +75,18 @@ pub struct Start {
     /// Where PostgreSQL clients connect.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:5432")]
     pub sql: String,
-    /// Where health, readiness and metrics are served.
+    /// Where health, readiness and metrics are served; `off` for nowhere.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8080")]
     pub http: String,
-    /// Where other nodes connect [default: 127.0.0.1:7070; a single node goes on without it where that port is taken]
+    /// Where other nodes connect; `off` for nowhere [default: 127.0.0.1:7070; a single node goes on without it where that port is taken]
     #[arg(long, value_name = "HOST:PORT")]
     pub node: Option<String>,
     /// Where other nodes are told to connect, if that is another address; port 0 stands for the one of --node.
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise: Option<String>,
-    /// Joins the cluster of this node. A node that has joined finds its place again without it.
-    #[arg(long, value_name = "HOST:PORT")]
-    pub join: Option<String>,
+    /// Joins the cluster of these nodes, which may include this one. With it, only `cambium init` founds a cluster.
+    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
+    pub join: Vec<String>,
     /// Certificates for connections between nodes: a directory with ca.crt, node.crt and node.key.
     #[arg(long, value_name = "DIR")]
     pub certs: Option<PathBuf>,
@@ -86,11 +97,15 @@ pub struct Start {
     /// Nodes of one domain (a rack, a zone) fail together: replicas are spread over domains.
     #[arg(long, value_name = "NAME")]
     pub domain: Option<String>,
+    /// Runs no newer cluster version than this, so that the previous binary can be put back; restart without it to finish.
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(u32)
+          .range(i64::from(txn::Version::OLDEST.0)..=i64::from(txn::Version::NEWEST.0)))]
+    pub hold_version: Option<u32>,
     /// Reads options from a file: one `name = value` a line, the names as above; the command line has precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Shards of a new data directory; one that grows is split.
-    #[arg(long, value_name = "COUNT", default_value_t = 1)]
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub shards: u32,
     /// Most connections at a time.
     #[arg(long, value_name = "COUNT", default_value_t = 500)]
@@ -104,21 +119,33 @@ pub struct Start {
     /// Private key for TLS (PEM).
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     pub tls_key: Option<PathBuf>,
+    /// Credentials, TLS and bounds on connections.
+    #[command(flatten)]
+    pub access: Access,
+    /// Admission control, and the timers of Raft.
+    #[command(flatten)]
+    pub overload: super::overload::OverloadOptions,
     /// What is done about deadlocks.
     #[arg(long, value_enum, default_value_t = Deadlock::Detect)]
     pub deadlock: Deadlock,
     /// Seconds old versions of rows are kept for readers.
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub retention_seconds: u64,
-    /// Free space on the device of the data directory, in MiB, below which writes are refused (53100) and reads go on.
+    /// Free space on the device of the data directory, in MiB, below which writes are refused (53100) unless they make room.
     #[arg(long, value_name = "MIB", default_value_t = 256)]
     pub free_space_reserve_mib: u64,
+    /// Memory for the whole node, such as 2GiB [default: 3/4 of the machine's, or the limit of its cgroup or rlimit]
+    #[arg(long, value_name = "SIZE", value_parser = super::memory::parse_size)]
+    pub memory: Option<usize>,
     /// Memory for the locks of one shard, in MiB, beyond which more of them are refused (53200) and those held stay.
     #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..))]
     pub lock_memory_mib: u32,
     /// Takes a snapshot of a shard after so many bytes of its log. A node that missed less is sent the log, and not the shard.
     #[arg(long, value_name = "BYTES", default_value_t = 64 << 20, value_parser = clap::value_parser!(u32).range(4096..))]
     pub log_bytes: u32,
+    /// The scrub, and what is done about damage.
+    #[command(flatten)]
+    pub damage: super::damage::DamageOptions,
     /// How events are logged on standard error, a line each; the environment variable RUST_LOG says which.
     #[arg(long, value_enum, default_value_t = LogFormat::Text)]
     pub log_format: LogFormat,
@@ -129,7 +156,7 @@ pub struct Start {
 pub enum Auth {
     /// Trusts clients on loopback whose role has no password.
     Trust,
-    /// Demands a password of everybody.
+    /// Demands a password on the SQL and HTTP ports, and certificates or a secret on the node port.
     Scram,
 }
 
@@ -155,6 +182,10 @@ impl Options {
         let config = match &options.command {
             Command::Start(start) => start.config.as_ref(),
             Command::Check(_)
+            | Command::Init(_)
+            | Command::Recover(_)
+            | Command::Backup(_)
+            | Command::Restore(_)
             | Command::Node(_)
             | Command::Shard(_)
             | Command::Cert(_)
@@ -177,7 +208,7 @@ fn file_arguments(path: &Path, given: &[String]) -> Result<Vec<String>> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let mut arguments = Vec::new();
     for (number, line) in text.lines().enumerate() {
-        let line = line.split('#').next().unwrap_or("").trim();
+        let line = without_comment(line).trim();
         if line.is_empty() {
             continue;
         }
@@ -194,6 +225,21 @@ fn file_arguments(path: &Path, given: &[String]) -> Result<Vec<String>> {
         }
     }
     Ok(arguments)
+}
+
+/// Cuts a line at its `#`, unless that is inside quotes which enclose the whole value.
+fn without_comment(line: &str) -> &str {
+    let before_hash = line.split('#').next().unwrap_or("");
+    let Some(equals) = before_hash.find('=') else {
+        return before_hash;
+    };
+    let value = line[equals + 1..].trim_start();
+    let Some(quote) = value.chars().next().filter(|first| matches!(first, '"' | '\'')) else {
+        return before_hash;
+    };
+    let mut tails = value.match_indices(quote).skip(1).map(|(at, _)| &value[at + 1..]);
+    let comment = tails.find(|tail| matches!(tail.trim_start().chars().next(), None | Some('#')));
+    comment.map_or(before_hash, |comment| &line[..line.len() - comment.len()])
 }
 
 /// Addresses of `HOST:PORT`.
@@ -219,6 +265,29 @@ mod tests {
     fn the_command_line_is_complete() {
         use clap::CommandFactory;
         Options::command().debug_assert();
+    }
+
+    #[test]
+    fn a_hash_inside_quotes_is_no_comment() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("cambium.conf");
+        for (line, value) in [
+            (r#"domain = "rack#1""#, "rack#1"),
+            ("domain='rack # 1'# it's ours", "rack # 1"),
+            (r#"domain = "rack" # the "first""#, "rack"),
+            ("domain = rack#1", "rack"),
+            ("domain = ann's # not bob's", "ann's"),
+            (r#"domain = "rack # never closed"#, "rack"),
+        ] {
+            std::fs::write(&path, format!("# sql = \"#\"\n{line}\n")).unwrap();
+            assert_eq!(file_arguments(&path, &[]).unwrap(), ["--domain", value], "{line}");
+        }
+    }
+
+    #[test]
+    fn zero_shards_are_refused() {
+        assert!(Options::try_parse_from(["cambium", "start", "--shards", "1"]).is_ok());
+        assert!(Options::try_parse_from(["cambium", "start", "--shards", "0"]).is_err());
     }
 
     #[test]

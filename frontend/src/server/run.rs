@@ -12,15 +12,21 @@ use planner::{Checked, SqlState};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
+use txn::network::lobby::{Lobby, Seat};
 use txn::network::{self, Network, NetworkError};
 use txn::{DeadlockPolicy, Node, NodeConfig};
 
+use super::access::OFF;
+use super::bounds::Bounds;
+use super::http_port::HttpPort;
+use super::initial_password::{InitialPassword, warn_if_locked_out};
 use super::node_port::NodePort;
 use super::options::{Auth, Check, Deadlock, Start, addresses};
 use super::tls::Tls;
-use super::{Authentication, Server, http};
+use super::{Authentication, Server, http, node_credentials, reload, repair};
 use crate::connection;
 use crate::session::Services;
+use crate::session::admission::Admission;
 use crate::session::registry::Registry;
 
 /// How long sessions have to end at shutdown before the node closes under them.
@@ -31,6 +37,8 @@ const DEADLOCK_TIMEOUT: Duration = Duration::from_millis(250);
 const FAREWELL: Duration = Duration::from_secs(3);
 /// How long clients wait for a node that starts, before they are told that it does.
 const START_PATIENCE: Duration = Duration::from_secs(2);
+/// How long a silent SQL client keeps its seat when others wait for one.
+const SILENT_GRACE: Duration = Duration::from_secs(1);
 /// Pause before a cluster that could not be read from is asked again.
 const RETRY: Duration = Duration::from_millis(200);
 /// How long old versions are kept in a directory that is being checked: longer than any has been there.
@@ -41,6 +49,7 @@ const FOR_EVER: Duration = Duration::from_secs(u32::MAX as u64);
 /// # Errors
 /// With a sentence for the operator when it cannot start.
 pub async fn run(start: Start) -> Result<()> {
+    super::memory::configure(start.memory);
     let mut stop = StopSignals::new()?;
     // A node of a cluster may wait for others for a long time.
     let running = tokio::select! {
@@ -56,6 +65,11 @@ pub async fn run(start: Start) -> Result<()> {
             Ok(())
         }
         () = dismissed(running.network.as_ref()) => {
+            running.refuse_clients();
+            tokio::select! {
+                () = super::leaving::finish_transactions(running.services()) => {}
+                () = stop.wait() => {}
+            }
             running.end_sessions().await;
             // Whoever waits for that at this node's HTTP port still sees it.
             tokio::time::sleep(FAREWELL).await;
@@ -63,8 +77,13 @@ pub async fn run(start: Start) -> Result<()> {
             println!("The node was decommissioned and has stopped; {} can be deleted", start.data.display());
             Ok(())
         }
+        error = repair::halted(running.network.as_ref()) => {
+            running.end_sessions().await;
+            node.hand_over().await;
+            Err(error)
+        }
         // Nothing is flushed: who has heard of a commit finds it in the log, and more cannot be promised.
-        error = failed(&node) => Err(error),
+        error = failed(&node) => Err(repair::or_rebuild(error, &node, running.network.as_ref())),
     }
 }
 
@@ -89,12 +108,16 @@ async fn failed(node: &Node) -> anyhow::Error {
 /// With the first invariant that is broken.
 pub async fn check(check: Check) -> Result<()> {
     // Opening it would make one, and find it clean.
-    if !check.data.join("VERSION").exists() {
+    if !storage::Engine::is_initialised(&check.data) {
         bail!("{} is not a data directory", check.data.display());
     }
+    super::memory::configure(None);
+    super::damage::verify(&check.data)?;
     let config = NodeConfig {
         data: check.data.clone(),
         retention: FOR_EVER,
+        // Below a reserve the retention would be cut short.
+        free_space_reserve_bytes: 0,
         ..NodeConfig::default()
     };
     let (node, _) = network::open(config, NodePort::closed()).await?;
@@ -130,13 +153,15 @@ async fn check_replicas(node: &Node) -> Result<Checked> {
 pub struct Running {
     /// Where PostgreSQL clients connect.
     pub sql: SocketAddr,
-    /// Where pages are served.
-    pub http: SocketAddr,
+    /// Where pages are served, if they are.
+    pub http: Option<SocketAddr>,
     server: Arc<Server>,
     network: Option<Network>,
     is_ready: Arc<AtomicBool>,
     accepting: JoinHandle<()>,
     paging: JoinHandle<()>,
+    _scrub: storage::engine::Scrub,
+    reloading: JoinHandle<()>,
 }
 
 impl Running {
@@ -146,41 +171,76 @@ impl Running {
     /// With a sentence for the operator when it cannot start.
     pub async fn start(start: &Start) -> Result<Running> {
         crate::session::calls::started();
+        let timing = start.overload.timing()?;
         // Ports first: a second server on the same machine fails before it touches the data directory.
         let sql = bind("sql", &start.sql).await?;
-        let http = bind("http", &start.http).await?;
-        let node_port = NodePort::bind(start).await?;
-        let (sql_address, http_address) = (sql.local_addr()?, http.local_addr()?);
-        let tls = match (&start.tls_cert, &start.tls_key) {
-            (Some(certificate), Some(key)) => Some(Arc::new(Tls::new(certificate, key)?)),
-            _ => None,
+        let http = match start.http.as_str() {
+            OFF => None,
+            address => Some(bind("http", address).await?),
         };
-        let registry = Arc::new(Registry::new(start.max_connections));
+        let sql_address = sql.local_addr()?;
+        let http_address = http.as_ref().map(TcpListener::local_addr).transpose()?;
+        let authentication = authentication(start, sql_address);
+        let (security, certificates) = node_credentials::read(start)?;
+        let node_port = NodePort::bind(start, security, authentication).await?;
+        let (tls, password) = (Tls::of(start)?, InitialPassword::read(&start.access)?);
+        let bounds = Bounds::of_process(start.max_connections)?;
+        let sql = Lobby::new(sql, bounds.logins, SILENT_GRACE, start.access.timeout());
+        let http = http
+            .map(|listener| HttpPort::new(listener, bounds.http, start, tls.clone()))
+            .transpose()?;
+        let reserved_count = start.access.reserved_count(bounds.sessions)?;
+        let mut registry = Registry::new(bounds.sessions).reserving(reserved_count);
+        registry.admission = Admission::new(start.overload.max_long_statements.map(usize::from));
+        let registry = Arc::new(registry);
         let is_ready = Arc::new(AtomicBool::new(false));
+        let explain = node_port.explainer();
+        let others = node_port.config(start, sql_address, http_address)?;
         let pages = http::Pages {
+            repairs: others.repairs.clone(),
             is_ready: is_ready.clone(),
             metrics: http::metrics()?,
             registry: registry.clone(),
             node: Arc::default(),
+            server: Arc::default(),
+            authentication,
+            has_public_metrics: start.access.public_metrics,
         };
-        let served = pages.node.clone();
-        let paging = tokio::spawn(http::serve(http, pages));
-        let others = node_port.config(start, sql_address, http_address)?;
+        let reloading = reload::watch(tls.clone(), certificates)?;
+        let (served, published) = (pages.node.clone(), pages.server.clone());
+        let paging = http::start(http, pages)?;
         let opening = async {
-            let (node, network) = network::open(config(start), others).await?;
+            start.damage.maybe_accept_loss(&start.data).await?;
+            let opened = network::open(
+                NodeConfig {
+                    timing,
+                    ..config(start)
+                },
+                others,
+            )
+            .await
+            .map_err(explain);
+            let (node, network) = opened.map_err(|error| super::damage::explain(&start.data, error))?;
             super::log::name_node(node.id());
             // The pages do not keep the node alive.
             let _ = served.set(Arc::downgrade(&node));
             let planner = tokio::select! {
-                planner = open_planner(&node) => planner?,
+                planner = open_planner(&node) => planner.map_err(|error| repair::or_rebuild(error, &node, network.as_ref()))?,
+                error = repair::halted(network.as_ref()) => return Err(error),
                 // In both cases it would wait for the catalog for ever.
                 () = dismissed(network.as_ref()) => {
                     node.shutdown().await;
                     bail!(NetworkError::Dismissed(node.id()));
                 }
-                error = failed(&node) => return Err(error),
+                error = failed(&node) => return Err(repair::or_rebuild(error, &node, network.as_ref())),
             };
-            anyhow::Ok((Services::open(planner, registry), network))
+            let services = Services::open(planner, registry);
+            match &password {
+                Some(password) => password.apply(&services).await?,
+                None if authentication == Authentication::Scram => warn_if_locked_out(&services),
+                None => {}
+            }
+            anyhow::Ok((services, network))
         };
         let (services, network) = tokio::select! {
             opened = Box::pin(opening) => opened?,
@@ -188,13 +248,17 @@ impl Running {
         };
         let server = Arc::new(Server {
             services,
-            authentication: authentication(start, sql_address),
+            authentication,
+            authentication_timeout: start.access.timeout(),
             tls,
         });
+        let _ = published.set(Arc::downgrade(&server));
         server.services.planner.node.set_serving(true);
+        server.services.planner.node.maybe_upgrade_alone().await;
         let accepting = tokio::spawn(accept(sql, server.clone()));
         is_ready.store(true, Ordering::Release);
         Ok(Running {
+            _scrub: start.damage.scrub(&server.services.planner.node)?,
             sql: sql_address,
             http: http_address,
             server,
@@ -202,6 +266,7 @@ impl Running {
             is_ready,
             accepting,
             paging,
+            reloading,
         })
     }
 
@@ -210,10 +275,15 @@ impl Running {
         &self.server.services
     }
 
-    /// Takes no more clients, and ends all sessions.
-    async fn end_sessions(&self) {
+    /// Takes no more clients.
+    fn refuse_clients(&self) {
         self.is_ready.store(false, Ordering::Release);
         self.accepting.abort();
+    }
+
+    /// Takes no more clients, and ends all sessions.
+    async fn end_sessions(&self) {
+        self.refuse_clients();
         let registry = &self.server.services.registry;
         if tokio::time::timeout(DRAIN_TIMEOUT, registry.close()).await.is_err() {
             tracing::warn!(count = registry.count(), "sessions did not end in time");
@@ -231,6 +301,7 @@ impl Running {
             network.shutdown();
         }
         self.paging.abort();
+        self.reloading.abort();
     }
 }
 
@@ -251,7 +322,7 @@ async fn open_planner(node: &Arc<Node>) -> Result<Arc<Planner>> {
 }
 
 /// Whether an error is about who leads, and not about what was asked.
-fn is_passing(SqlState(code): SqlState) -> bool {
+pub(super) fn is_passing(SqlState(code): SqlState) -> bool {
     ["40", "57"].iter().any(|class| code.starts_with(class))
 }
 
@@ -307,36 +378,28 @@ fn announce(address: SocketAddr, start: &Start) {
     );
 }
 
-async fn accept(listener: TcpListener, server: Arc<Server>) {
+async fn accept(lobby: Lobby, server: Arc<Server>) {
     loop {
-        let (stream, addresses) = next_client(&listener).await;
-        tokio::spawn(connection::serve(stream, addresses, server.clone()));
+        let (stream, addresses, seat) = next_client(&lobby).await;
+        tokio::spawn(connection::serve(stream, addresses, seat, server.clone()));
     }
 }
 
 /// Answers clients of a node that takes long to start: one of a cluster may have to wait for others. Who comes a moment too early
 /// is served.
-async fn turn_away(listener: &TcpListener, tls: Option<&Arc<Tls>>) -> Infallible {
+async fn turn_away(lobby: &Lobby, tls: Option<&Arc<Tls>>) -> Infallible {
     tokio::time::sleep(START_PATIENCE).await;
     loop {
-        let (stream, addresses) = next_client(listener).await;
-        tokio::spawn(connection::turn_away(stream, addresses, tls.cloned()));
+        let (stream, addresses, seat) = next_client(lobby).await;
+        tokio::spawn(connection::turn_away(stream, addresses, seat, tls.cloned()));
     }
 }
 
-async fn next_client(listener: &TcpListener) -> (TcpStream, (SocketAddr, SocketAddr)) {
+async fn next_client(lobby: &Lobby) -> (TcpStream, (SocketAddr, SocketAddr), Seat) {
     loop {
-        match listener.accept().await {
-            Ok((stream, peer)) => {
-                if let Some(addresses) = prepare(&stream, peer) {
-                    return (stream, addresses);
-                }
-            }
-            Err(error) => {
-                // Usually too many open files: others may close some meanwhile.
-                tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
+        let (stream, peer, seat) = lobby.accept().await;
+        if let Some(addresses) = prepare(&stream, peer) {
+            return (stream, addresses, seat);
         }
     }
 }

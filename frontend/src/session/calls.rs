@@ -9,7 +9,6 @@ use planner::system::calls::Calls;
 use planner::types::oid;
 use planner::{SqlError, SqlResult, SqlState};
 use storage::{Array, Datum};
-use tokio::runtime::Handle;
 use tokio::time::Instant;
 use txn::TransactionOutcome;
 
@@ -53,6 +52,7 @@ pub fn call(shared: &Shared, function: &str, args: &[Datum]) -> SqlResult<Datum>
             let bytes = wait(services(shared)?.planner.node.total_bytes());
             Ok(Datum::Int8(bytes as i64))
         }
+        "pg_export_snapshot" => super::snapshot::export(shared),
         "current_query" => Ok(Datum::Text(shared.activity.lock().query.clone())),
         "pg_postmaster_start_time" | "pg_conf_load_time" => Ok(Datum::TimestampTz(*STARTED)),
         "pg_current_xact_id" | "pg_current_xact_id_if_assigned" | "txid_current" | "txid_current_if_assigned" => {
@@ -61,13 +61,11 @@ pub fn call(shared: &Shared, function: &str, args: &[Datum]) -> SqlResult<Datum>
         "pg_xact_status" | "txid_status" => transaction_status(shared, args),
         name if name.starts_with("cambium.") => super::cluster::call(shared, &*services(shared)?, name, args),
         "pg_stat_get_backend_pid" => Ok(args.first().cloned().unwrap_or(Datum::Null)),
+        "pg_stat_reset" | "pg_stat_reset_single_table_counters" | "pg_stat_statements_reset" => {
+            super::statistics::reset(&services(shared)?.registry, shared, function, args)
+        }
+        name if name.contains("advisory") => wait(advisory::call(&services(shared)?, shared, name, args)),
         _ => {
-            if function.contains("advisory") {
-                let answer = advisory::call(&services(shared)?, shared, function, args);
-                if let Some(answer) = answer {
-                    return answer;
-                }
-            }
             let catalog = shared.catalog.lock().clone();
             let calls = Calls {
                 catalog: &catalog,
@@ -93,10 +91,12 @@ pub fn rows(shared: &Shared, function: &str, args: &[Datum]) -> SqlResult<Vec<Ve
                 .map(|channel| vec![Datum::Text(channel.into())])
                 .collect())
         }
+        "pg_show_all_settings" => Ok(planner::system::settings::rows(shared)),
         "sequence row" => match args {
             [Datum::Oid(sequence)] => super::sequences::row(shared, *sequence).map(|row| vec![row]),
             _ => Ok(Vec::new()),
         },
+        "pg_available_extensions" => Ok(planner::system::available_extensions()),
         "pg_partition_ancestors" => {
             let catalog = planner::eval::SessionView::catalog(shared);
             Ok(catalog.map_or_else(Vec::new, |catalog| {
@@ -125,13 +125,11 @@ pub fn sleep(shared: &Shared, duration: Duration) -> SqlResult<()> {
     let end = Instant::now() + duration;
     let is_cut = deadline.is_some_and(|deadline| deadline < end);
     let wake = deadline.filter(|_| is_cut).unwrap_or(end);
-    let is_cancelled = tokio::task::block_in_place(|| {
-        Handle::current().block_on(async {
-            tokio::select! {
-                () = cancel.cancelled() => true,
-                () = tokio::time::sleep_until(wake) => false,
-            }
-        })
+    let is_cancelled = super::admission::block_on(async {
+        tokio::select! {
+            () = cancel.cancelled() => true,
+            () = tokio::time::sleep_until(wake) => false,
+        }
     });
     let cancelled = |why: &str| {
         Err(SqlError::new(
@@ -186,7 +184,7 @@ fn size(shared: &Shared, args: &[Datum], what: Size) -> SqlResult<Datum> {
     Ok(Datum::Int8((rows + indexes) as i64))
 }
 
-fn services(shared: &Shared) -> SqlResult<Arc<Services>> {
+pub(super) fn services(shared: &Shared) -> SqlResult<Arc<Services>> {
     shared
         .services
         .upgrade()
@@ -195,10 +193,10 @@ fn services(shared: &Shared) -> SqlResult<Arc<Services>> {
 
 /// Sessions that block a session, wherever it waits and wherever they are.
 async fn blocking(services: &Arc<Services>, session: u32) -> Vec<u32> {
-    let mut waits = services.planner.node.waits().await.found;
-    waits.extend(services.registry.advisory.overview(services).await.waits);
+    let waits = services.planner.node.waits().await.found;
     let of_session = waits.into_iter().filter(|wait| wait.waiter == session);
     let mut sessions: Vec<u32> = of_session.map(|wait| wait.blocker).collect();
+    sessions.extend(services.registry.advisory.overview(services).await.blockers(session));
     sessions.sort_unstable();
     sessions.dedup();
     sessions

@@ -2,7 +2,6 @@
 
 use planner::{SqlError, SqlResult, SqlState};
 use storage::Datum;
-use tokio::runtime::Handle;
 use txn::TxnError;
 use txn::cluster::NewSettings;
 
@@ -25,8 +24,7 @@ pub fn call(shared: &Shared, services: &Services, function: &str, args: &[Datum]
     }
     let order = order(function, args).ok_or_else(|| SqlError::unsupported(format_args!("function {function}")))?;
     let node = services.planner.node.clone();
-    // Other tasks move to another thread meanwhile.
-    let given = tokio::task::block_in_place(|| Handle::current().block_on(order.give(&node)));
+    let given = super::admission::block_on(order.give(&node));
     match given {
         Ok(()) => Ok(Datum::Bool(true)),
         Err(TxnError::Limit(text)) => Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)),

@@ -6,13 +6,15 @@
 
 use std::sync::Arc;
 
-use planner::statement::ResultColumn;
-use planner::{SqlError, SqlResult, SqlState};
+use planner::session::CursorInfo;
+use planner::statement::{Parsed, ResultColumn};
+use planner::{SqlError, SqlResult, SqlState, Type};
 use storage::Datum;
 
 use super::block::{self, Block};
-use super::prepared::PreparedStatement;
+use super::prepared::{PreparedStatement, no_parameter};
 use super::rows::{Answer, Complete, Row, RowSet, RowTag, Rows};
+use super::shared::now;
 use super::{Body, Session, Statement};
 use planner::parse::command::{Declare, Direction};
 
@@ -24,21 +26,23 @@ pub struct Portal {
     pub state: State,
     /// Savepoints that were open when it was made.
     pub depth: usize,
-    /// WITH HOLD
-    is_held: bool,
+    info: Arc<CursorInfo>,
+    /// `None` if it returns no rows.
+    columns: Option<Arc<[ResultColumn]>>,
     /// Whether the transaction that made it has committed.
     is_from_earlier: bool,
-    is_binary: bool,
     /// Formats of the result, for the protocol's portals.
     pub formats: Vec<i16>,
+    /// How far its execution is counted.
+    pub progress: super::statistics::Progress,
 }
 
 /// What a portal came from.
 pub enum Source {
     /// Bind: a prepared statement and its parameters.
     Bound(Arc<PreparedStatement>, Arc<[Datum]>),
-    /// DECLARE: the query's text.
-    Declared(Arc<str>),
+    /// DECLARE
+    Declared,
 }
 
 /// How far a portal is.
@@ -126,7 +130,7 @@ impl Cursor {
                 self.read_all().await?;
                 self.absolute((self.count.unwrap_or(0) + 1 + row).max(0)).await
             }
-            Direction::Relative(rows) => self.absolute((self.at + rows).max(0)).await,
+            Direction::Relative(rows) => self.absolute(self.at.saturating_add(rows).max(0)).await,
         }
     }
 
@@ -205,22 +209,9 @@ impl Cursor {
 }
 
 impl Portal {
-    /// A portal of Bind.
-    pub fn bound(statement: Arc<PreparedStatement>, parameters: Arc<[Datum]>, formats: Vec<i16>, depth: usize) -> Self {
-        Self {
-            source: Source::Bound(statement, parameters),
-            state: State::Ready,
-            depth,
-            is_held: false,
-            is_from_earlier: false,
-            is_binary: false,
-            formats,
-        }
-    }
-
     /// Whether it outlives COMMIT. Held cursors have been read to their end by then.
     pub(super) fn survives_commit(&mut self) -> bool {
-        self.is_from_earlier |= self.is_held;
+        self.is_from_earlier |= self.info.is_held;
         self.is_from_earlier
     }
 
@@ -237,11 +228,11 @@ impl Portal {
         }
     }
 
-    /// Columns, once known.
+    /// Its columns; `None` if it returns no rows.
     pub fn columns(&self) -> Option<Arc<[ResultColumn]>> {
         match &self.state {
             State::Open(cursor) => Some(cursor.columns.clone()),
-            State::Ready | State::Done(_) => None,
+            State::Ready | State::Done(_) => self.columns.clone(),
         }
     }
 }
@@ -274,9 +265,25 @@ impl Session {
         if !name.is_empty() && self.portals.contains_key(name) {
             return Err(taken(name));
         }
-        let depth = self.savepoints.len();
-        self.portals
-            .insert(name.to_owned(), Portal::bound(statement, parameters, formats, depth));
+        let info = self.shared.cursors.register(CursorInfo {
+            name: name.to_owned(),
+            text: statement.statement.query_string(),
+            is_held: false,
+            is_binary: false,
+            is_scrollable: false,
+            created_at: now(),
+        });
+        let portal = Portal {
+            columns: self.columns_of(&statement),
+            source: Source::Bound(statement, parameters),
+            state: State::Ready,
+            depth: self.savepoints.len(),
+            info,
+            is_from_earlier: false,
+            formats,
+            progress: Default::default(),
+        };
+        self.put_portal(name, portal);
         Ok(())
     }
 
@@ -299,75 +306,93 @@ impl Session {
         self.portals.remove(name);
     }
 
-    /// DECLARE
-    pub(super) async fn declare(&mut self, declare: &Declare, query: Statement) -> SqlResult<Answer> {
+    /// DECLARE, with the types and values of its query's parameters.
+    pub(super) async fn declare(
+        &mut self,
+        declare: &Declare,
+        statement: &Statement,
+        types: &[Type],
+        parameters: Arc<[Datum]>,
+    ) -> SqlResult<Answer> {
         if !declare.is_held && self.block == Block::Idle {
             return Err(block::needs_block("DECLARE CURSOR"));
         }
         if self.portals.contains_key(&declare.name) {
             return Err(taken(&declare.name));
         }
-        let set = self.open_query(&query).await?;
-        let mut cursor = Cursor::new(set, declare.scroll != Some(false));
+        let info = self.shared.cursors.register(CursorInfo {
+            name: declare.name.clone(),
+            text: statement.query_string(),
+            is_held: declare.is_held,
+            is_binary: declare.is_binary,
+            is_scrollable: declare.scroll != Some(false),
+            created_at: now(),
+        });
+        let query = Statement::new(&declare.query, statement.offset);
+        let set = self.open_query(&query, types, parameters).await?;
+        let mut cursor = Cursor::new(set, info.is_scrollable);
         if declare.is_held && self.block == Block::Idle {
             cursor.rows.read_ahead().await;
         }
-        self.portals.insert(
-            declare.name.clone(),
-            Portal {
-                source: Source::Declared(query.text.clone()),
-                state: State::Open(cursor),
-                depth: self.savepoints.len(),
-                is_held: declare.is_held,
-                is_from_earlier: false,
-                is_binary: declare.is_binary,
-                formats: Vec::new(),
-            },
-        );
+        let portal = Portal {
+            source: Source::Declared,
+            columns: Some(cursor.columns.clone()),
+            state: State::Open(cursor),
+            depth: self.savepoints.len(),
+            info,
+            is_from_earlier: false,
+            formats: Vec::new(),
+            progress: Default::default(),
+        };
+        self.put_portal(&declare.name, portal);
         Ok(Answer::Done(Complete::Fixed("DECLARE CURSOR")))
     }
 
-    async fn open_query(&mut self, query: &Statement) -> SqlResult<RowSet> {
-        let not_a_query = || {
-            SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                "syntax error in DECLARE CURSOR: a SELECT is needed",
-            )
-        };
-        match &query.body {
-            Body::Query(parsed) => {
-                let plan = self.bind(parsed, query.offset, &[]).await?;
-                if plan.modifies_within() {
-                    return Err(SqlError::new(
-                        SqlState::FEATURE_NOT_SUPPORTED,
-                        "DECLARE CURSOR must not contain data-modifying statements in WITH",
-                    ));
-                }
-                match self.run(parsed, &plan, [].into()).await? {
-                    Answer::Rows(set) if set.tag == RowTag::Counted("SELECT") => Ok(set),
-                    Answer::Rows(_) | Answer::Done(_) => Err(not_a_query()),
-                }
-            }
-            Body::Command(_) | Body::Empty | Body::Planned(_) => Err(not_a_query()),
+    async fn open_query(&mut self, query: &Statement, types: &[Type], parameters: Arc<[Datum]>) -> SqlResult<RowSet> {
+        let parsed = cursor_query(query)?;
+        let types: Vec<u32> = types.iter().map(|ty| ty.oid).collect();
+        let plan = self.bind(parsed, query.offset, &types).await?;
+        if plan.parameters.len() > parameters.len() {
+            return Err(no_parameter(plan.parameters.len() - 1));
+        }
+        if plan.modifies_within() {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "DECLARE CURSOR must not contain data-modifying statements in WITH",
+            ));
+        }
+        match self.run(parsed, &plan, parameters).await? {
+            Answer::Rows(set) if set.tag == RowTag::Counted("SELECT") => Ok(set),
+            Answer::Rows(_) | Answer::Done(_) => Err(not_a_query()),
         }
     }
 
     /// FETCH, MOVE
     pub(super) async fn fetch(&mut self, name: &str, direction: Direction, is_move: bool) -> SqlResult<Answer> {
+        if self.portals.contains_key(name) {
+            self.open_portal(name).await?;
+        }
         let portal = self.portals.get_mut(name).ok_or_else(|| no_cursor(name))?;
-        let is_binary = portal.is_binary;
-        let State::Open(cursor) = &mut portal.state else {
-            return Err(SqlError::new(
-                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                format!("portal \"{name}\" cannot be run"),
-            ));
+        let is_binary = portal.info.is_binary;
+        // A cursor whose FETCH is cancelled goes, and with it its place in the queue of a lock.
+        let mut cursor = match std::mem::replace(&mut portal.state, State::Done(Complete::Empty)) {
+            State::Open(cursor) => cursor,
+            other => {
+                portal.state = other;
+                return Err(SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("portal \"{name}\" cannot be run"),
+                ));
+            }
         };
-        let rows = cursor.fetch(direction).await?;
+        let (rows, columns) = (cursor.fetch(direction).await, cursor.columns.clone());
+        portal.state = State::Open(cursor);
+        let rows = rows?;
         if is_move {
             return Ok(Answer::Done(Complete::Counted("MOVE", rows.len() as u64)));
         }
         Ok(Answer::Rows(RowSet {
-            columns: cursor.columns.clone(),
+            columns,
             rows: Rows::ready(rows),
             tag: RowTag::Counted("FETCH"),
             is_binary,
@@ -393,7 +418,7 @@ impl Session {
     /// # Errors
     /// What their queries raise.
     pub(super) async fn hold_cursors(&mut self) -> SqlResult<()> {
-        for portal in self.portals.values_mut().filter(|portal| portal.is_held) {
+        for portal in self.portals.values_mut().filter(|portal| portal.info.is_held) {
             portal.read_ahead().await;
             if let State::Open(cursor) = &mut portal.state
                 && let Some(error) = cursor.rows.take_failure()
@@ -403,15 +428,21 @@ impl Session {
         }
         Ok(())
     }
+}
 
-    /// Cursors of DECLARE, for `pg_cursors`: name and query.
-    pub fn cursors(&self) -> Vec<(String, Arc<str>)> {
-        let declared = |(name, portal): (&String, &Portal)| match &portal.source {
-            Source::Declared(text) => Some((name.clone(), text.clone())),
-            Source::Bound(..) => None,
-        };
-        self.portals.iter().filter_map(declared).collect()
+/// The query of a DECLARE.
+pub(super) fn cursor_query(query: &Statement) -> SqlResult<&Parsed> {
+    match &query.body {
+        Body::Query(parsed) => Ok(parsed),
+        Body::Command(_) | Body::Empty | Body::Planned(_) => Err(not_a_query()),
     }
+}
+
+fn not_a_query() -> SqlError {
+    SqlError::new(
+        SqlState::SYNTAX_ERROR,
+        "syntax error in DECLARE CURSOR: a SELECT is needed",
+    )
 }
 
 fn taken(name: &str) -> SqlError {
@@ -466,6 +497,7 @@ mod tests {
         assert_eq!(fetch(&mut c, Direction::Absolute(-1)), Ok(vec![4]));
         assert_eq!(fetch(&mut c, Direction::Relative(-2)), Ok(vec![2]));
         assert_eq!(fetch(&mut c, Direction::Forward(0)), Ok(vec![2]));
+        assert_eq!(fetch(&mut c, Direction::Relative(i64::MAX)), Ok(vec![]));
         assert_eq!(fetch(&mut c, Direction::Absolute(9)), Ok(vec![]));
         assert_eq!(fetch(&mut c, Direction::Absolute(0)), Ok(vec![]));
     }

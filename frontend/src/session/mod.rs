@@ -14,20 +14,26 @@
 //!  S2  Rows still being read are read to their end before the next statement takes a new snapshot (READ COMMITTED moves it).
 //!  S3  After an error nothing of the failed statement stays: the block falls back to its last savepoint, or is gone.
 
+pub mod admission;
 pub mod advisory;
 pub mod block;
 pub mod calls;
 mod cluster;
 pub mod cursor;
+pub mod listing;
 pub mod notify;
 pub mod past;
 pub mod planned;
+mod portal;
 pub mod prepared;
+mod quoting;
 pub mod registry;
 pub mod rows;
 pub mod sequences;
 pub mod settings;
 pub mod shared;
+mod snapshot;
+pub mod statistics;
 mod temporary;
 pub mod transaction;
 pub mod variables;
@@ -37,8 +43,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use planner::cached::Unknown;
-use planner::catalog::Catalog;
-use planner::parse::command::{Command, Discard, Named};
+use planner::catalog::{Catalog, role};
+use planner::parse::command::{Command, Discard};
 use planner::statement::{Parsed, Planner};
 use planner::{SqlError, SqlResult, SqlState};
 use tokio::sync::mpsc;
@@ -49,7 +55,6 @@ use block::Block;
 use cursor::Portal;
 use notify::{Notification, Notifier, Pending};
 use planned::Planned;
-use prepared::PreparedStatement;
 use registry::Registry;
 use rows::{Answer, Complete};
 use shared::Shared;
@@ -89,6 +94,8 @@ pub struct Statement {
     pub text: Arc<str>,
     /// Characters of the whole text before it.
     pub offset: u32,
+    /// The whole text, where `pg_prepared_statements` or `pg_cursors` may show it and it is more than this statement.
+    pub query_string: Option<Arc<str>>,
     /// What it is.
     pub body: Body,
 }
@@ -107,8 +114,14 @@ impl Statement {
         Statement {
             text: parsed.text.clone(),
             offset: base + parsed.offset,
+            query_string: None,
             body,
         }
+    }
+
+    /// The text that the client sent it in.
+    fn query_string(&self) -> Arc<str> {
+        self.query_string.as_ref().unwrap_or(&self.text).clone()
     }
 }
 
@@ -144,7 +157,6 @@ pub struct Session {
     wrote_at: u64,
     told_of_past: past::Told,
     savepoints: Vec<Savepoint>,
-    statements: HashMap<String, Arc<PreparedStatement>>,
     portals: HashMap<String, Portal>,
     queue: mpsc::Sender<Notification>,
     /// A simple query that has no plan yet, once it was looked for.
@@ -166,7 +178,6 @@ impl Session {
             wrote_at: 0,
             told_of_past: past::Told::default(),
             savepoints: Vec::new(),
-            statements: HashMap::new(),
             portals: HashMap::new(),
             queue,
             unlearned: None,
@@ -194,7 +205,16 @@ impl Session {
     /// 42601 and what else the parser raises.
     pub fn parse(&self, text: &str) -> SqlResult<Vec<Statement>> {
         let statements = planner::parse::parse_input(text)?;
-        Ok(statements.iter().map(|parsed| Statement::new(parsed, 0)).collect())
+        let mut statements: Vec<Statement> = statements.iter().map(|parsed| Statement::new(parsed, 0)).collect();
+        let mut whole: Option<Arc<str>> = None;
+        for statement in &mut statements {
+            if let Body::Command(command) = &statement.body
+                && matches!(**command, Command::Prepare { .. } | Command::Declare(_))
+            {
+                statement.query_string = Some(whole.get_or_insert_with(|| text.into()).clone());
+            }
+        }
+        Ok(statements)
     }
 
     /// Runs a command that needs no more than the session. COPY is the connection's.
@@ -212,32 +232,33 @@ impl Session {
             Command::Release(name) => self.release(name),
             Command::RollbackTo(name) => self.rollback_to(name).await,
             Command::SetTransaction(modes) => self.set_transaction(modes),
-            Command::SetCharacteristics(modes) => self.set_characteristics(modes),
+            Command::SetSnapshot(name) => self.import_snapshot(name),
+            Command::SetCharacteristics(modes) => self.set_characteristics(modes).await,
             Command::TwoPhase(what) => Err(SqlError::unsupported(what)
                 .hint("Cambium commits across shards by itself; there is no client-side two-phase commit.")),
-            Command::Set { name, value, scope } => self.set(name, value, *scope),
+            Command::Set { name, value, scope } => self.set(name, value, *scope).await,
             Command::SetRole(role, scope) => self.set_role(role.as_deref(), *scope).await,
             Command::SetAuthorization(role, scope) => self.set_authorization(role.as_deref(), *scope).await,
             Command::SetConstraints { names, is_deferred } => {
                 self.set_constraints(names.as_deref(), *is_deferred).await
             }
-            Command::Show(name) => self.show(name.as_deref()),
-            Command::Reset(name) => self.reset(name.as_deref()),
+            Command::Show(name) => self.show(name.as_deref()).await,
+            Command::Reset(name) => self.reset(name.as_deref()).await,
             Command::Discard(what) => self.discard(*what).await,
             Command::Prepare {
                 name,
                 types,
                 statement: inner,
             } => {
-                let inner = Statement::new(inner, statement.offset);
+                let inner = Statement {
+                    query_string: Some(statement.query_string()),
+                    ..Statement::new(inner, statement.offset)
+                };
                 self.prepare_by_name(name, types, inner).await
             }
             Command::Execute { name, arguments } => self.execute_by_name(name, arguments, statement).await,
             Command::Deallocate(name) => self.deallocate(name.as_deref()),
-            Command::Declare(declare) => {
-                let query = Statement::new(&declare.query, statement.offset);
-                self.declare(declare, query).await
-            }
+            Command::Declare(declare) => self.declare(declare, statement, &[], [].into()).await,
             Command::Fetch {
                 cursor,
                 direction,
@@ -253,42 +274,16 @@ impl Session {
             }
             Command::Copy(_) => Err(SqlError::unsupported("COPY in this place")),
             Command::Checkpoint => {
-                if !self.shared.is_superuser() {
-                    let message = "must be superuser to do CHECKPOINT";
+                let catalog = self.catalog().await?;
+                if !catalog.has_role(self.shared.roles().current(), role::CHECKPOINT) {
+                    let message = "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT";
                     return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
                 }
                 let node = self.services.planner.node.clone();
                 node.checkpoint().await?;
                 done("CHECKPOINT")
             }
-            Command::Maintain { tag, tables } => self.maintain(tag, tables).await,
         }
-    }
-
-    /// VACUUM, ANALYZE: checks the tables.
-    async fn maintain(&mut self, tag: &'static str, tables: &[Named]) -> SqlResult<Answer> {
-        if tag == "VACUUM" && self.block != Block::Idle {
-            return Err(block::forbids_block(tag));
-        }
-        let catalog = self.catalog().await?;
-        for table in tables {
-            let name = &table.name;
-            let found = catalog.relation(&*self.shared, table.schema.as_deref(), name);
-            let relation = found.ok_or_else(|| {
-                SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
-            })?;
-            if let Some(column) = table
-                .columns
-                .iter()
-                .find(|wanted| relation.live_columns().all(|(_, c)| c.name != **wanted))
-            {
-                return Err(SqlError::new(
-                    SqlState::UNDEFINED_COLUMN,
-                    format!("column \"{column}\" of relation \"{name}\" does not exist"),
-                ));
-            }
-        }
-        Ok(Answer::Done(Complete::Fixed(tag)))
     }
 
     /// 25P02 unless the block is fine or the command ends it.
@@ -319,16 +314,17 @@ impl Session {
                     return Err(block::forbids_block("DISCARD ALL"));
                 }
                 self.portals.clear();
-                self.reset_role();
-                self.shared.settings.lock().reset_all();
-                self.statements.clear();
+                self.reset(Some("session_authorization")).await?;
+                self.reset(None).await?;
+                advisory::call(&self.services, &self.shared, "pg_advisory_unlock_all", &[]).await?;
+                self.shared.statements.clear();
                 self.shared.pending.lock().push(Pending::UnlistenAll);
                 *self.shared.sequences.lock() = shared::Sequences::default();
                 self.discard_temporary().await?;
                 "DISCARD ALL"
             }
             Discard::Plans => {
-                self.statements.values().for_each(|statement| statement.forget_plan());
+                self.shared.statements.forget_plans();
                 "DISCARD PLANS"
             }
             Discard::Sequences => {
@@ -349,6 +345,8 @@ impl Session {
         if let Some(transaction) = self.transaction.take() {
             transaction.rollback().await;
         }
+        self.shared.finish_transaction(false);
+        statistics::flush(&self.shared);
         self.drop_temporary().await;
         let session = self.shared.identity.id;
         self.services

@@ -1,6 +1,7 @@
 //! Planned statements: from a parsed statement to an answer, through the planner.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use planner::cached::{CachedStatement, Found};
 use planner::catalog::Catalog;
@@ -45,15 +46,24 @@ impl Session {
         let planner = &self.services.planner;
         let catalog = planner.current_catalog()?;
         let meaning = self.shared.meaning(&planner.plans, &catalog)?;
+        // Literals may be enum labels or names of tables.
+        self.see(&catalog);
         match planner.find(&catalog, &*self.shared, meaning, text) {
-            Found::Plan(statement, parameters) => {
-                self.see(&catalog);
-                Some(Planned { statement, parameters })
-            }
+            Found::Plan(statement, parameters) => Some(Planned { statement, parameters }),
             Found::Nothing(unknown) => {
                 self.unlearned = unknown.map(|unknown| (text.to_owned(), unknown));
                 None
             }
+        }
+    }
+
+    /// Brings up to date what the values of parameters are read by: the clock and the catalog.
+    pub(crate) fn expect_values(&self) {
+        self.shared.arrive_values();
+        if !self.has_catalog_changes
+            && let Some(catalog) = self.services.planner.current_catalog()
+        {
+            self.see(&catalog);
         }
     }
 
@@ -143,6 +153,8 @@ impl Session {
         let shared = self.shared.clone();
         let services = self.services.clone();
         let prepare = |catalog| services.planner.prepare(catalog, &*shared, parsed, types);
+        shared.start_transaction();
+        shared.has_read_clock.store(false, Ordering::Relaxed);
         let prepared = match prepare(&catalog) {
             Err(error) => match Box::pin(self.newer_catalog(&catalog)).await? {
                 Some(newer) => prepare(&newer),
@@ -150,7 +162,9 @@ impl Session {
             },
             prepared => prepared,
         };
-        prepared.map_err(|error| error.shift(offset))
+        let mut prepared = prepared.map_err(|error| error.shift(offset))?;
+        prepared.has_read_clock = shared.has_read_clock.load(Ordering::Relaxed);
+        Ok(prepared)
     }
 
     /// A newer catalog than a statement could not be bound against: another node may have told its client of a definition that
@@ -191,7 +205,10 @@ impl Session {
             let Some(mark) = mark else { return result };
             match result {
                 Err(error) if error.code() == SqlState::SERIALIZATION_FAILURE => {
-                    if is_moved_row(&error) || !Box::pin(self.go_back(mark)).await {
+                    let transaction = self.ensure_transaction();
+                    if transaction.take_restart() {
+                        transaction.undo(mark)?;
+                    } else if is_moved_row(&error) || !Box::pin(self.go_back(mark)).await {
                         return Err(error);
                     }
                 }
@@ -244,7 +261,10 @@ impl Session {
         Ok(match execution {
             Execution::Rows { columns, rows, verb } => {
                 let mut rows = Rows::stream(rows);
-                if self.block != Block::Idle && !self.services.planner.node.peers().is_empty() {
+                if context.transaction.may_restart() {
+                    // A statement cannot be run again once the client has some of its rows.
+                    rows.complete().await?;
+                } else if self.block != Block::Idle && !self.services.planner.node.peers().is_empty() {
                     // Only now other nodes tell whether their tables are what the statement was planned for.
                     rows.begin().await?;
                 }
@@ -339,7 +359,7 @@ impl Session {
             parse::Statement::Explain(_) | parse::Statement::Command(_) => None,
             parse::Statement::Ddl(ddl) => {
                 self.check_block(ddl)?;
-                (!matches!(**ddl, Ddl::Lock(_))).then(|| ddl.tag())
+                (!matches!(**ddl, Ddl::Lock(_) | Ddl::Maintain(_))).then(|| ddl.tag())
             }
         };
         if let Some(what) = written
@@ -364,7 +384,7 @@ impl Session {
 }
 
 /// The command a read-only transaction refuses, if the statement is one.
-fn writes(statement: &ast::Statement) -> Option<&'static str> {
+pub(crate) fn writes(statement: &ast::Statement) -> Option<&'static str> {
     match statement {
         ast::Statement::Query(query) => query_writes(query),
         ast::Statement::Insert(_) => Some("INSERT"),

@@ -3,16 +3,20 @@
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use planner::cached::Meaning;
 use planner::catalog::Catalog;
+use planner::parse::lexer::Fingerprint;
+use planner::session::StatementInfo;
 use planner::statement::{Parsed, Prepared, ResultColumn};
 use planner::{SqlError, SqlResult, SqlState, Type};
 use sqlparser::ast;
 use storage::Datum;
 
 use super::block::Block;
+use super::cursor::cursor_query;
 use super::rows::{Answer, Complete};
 use super::shared::now;
 use super::variables::show_columns;
@@ -24,6 +28,8 @@ use planner::parse::command::{Command, Explain};
 pub struct PreparedStatement {
     /// The statement.
     pub statement: Statement,
+    /// What its executions are counted under.
+    pub fingerprint: Fingerprint,
     /// When it was prepared, microseconds since 2000.
     pub prepared_at: i64,
     /// Whether PREPARE made it rather than the protocol.
@@ -34,12 +40,30 @@ pub struct PreparedStatement {
     first: Option<Prepared>,
     /// How it is bound now, and for which settings.
     plan: Mutex<Option<(Prepared, Option<Meaning>)>>,
+    execution_count: AtomicU64,
 }
 
 impl PreparedStatement {
     /// Types of its parameters.
     pub fn parameters(&self) -> &[Type] {
         self.first.as_ref().map_or(&[], |first| &first.parameters)
+    }
+
+    /// Whether it is a query that changes and locks nothing.
+    pub fn only_reads(&self) -> bool {
+        matches!(self.statement.body, Body::Query(_)) && self.first.as_ref().is_some_and(Prepared::only_reads)
+    }
+
+    /// Its row in `pg_prepared_statements`.
+    pub(super) fn info(&self, name: &str) -> StatementInfo {
+        StatementInfo {
+            name: name.to_owned(),
+            text: self.statement.query_string(),
+            prepared_at: self.prepared_at,
+            parameter_types: self.parameters().iter().map(|ty| ty.oid).collect(),
+            is_from_sql: self.is_from_sql,
+            execution_count: self.execution_count.load(Ordering::Relaxed),
+        }
     }
 
     /// Binds anew at the next use.
@@ -76,19 +100,28 @@ impl Session {
             Body::Planned(_) => None,
             Body::Command(command) => {
                 self.check_not_failed(command)?;
-                None
+                match &**command {
+                    // The parameters of DECLARE are those of its query.
+                    Command::Declare(declare) => {
+                        let query = Statement::new(&declare.query, statement.offset);
+                        Some(self.bind(cursor_query(&query)?, query.offset, &declared).await?)
+                    }
+                    _ => None,
+                }
             }
             Body::Empty => None,
         };
         let meaning = self.plans_apply().map(|(meaning, _)| meaning);
         let plan = Mutex::new(first.clone().map(|first| (first, meaning)));
         Ok(PreparedStatement {
+            fingerprint: Fingerprint::of(&statement.text),
             statement,
             prepared_at: now(),
             is_from_sql,
             declared,
             first,
             plan,
+            execution_count: AtomicU64::new(0),
         })
     }
 
@@ -113,13 +146,16 @@ impl Session {
             statement: Statement {
                 text: known.parsed.text.clone(),
                 offset: 0,
+                query_string: (*known.parsed.text != *text).then(|| text.into()),
                 body: Body::Query(known.parsed.clone()),
             },
+            fingerprint: known.fingerprint.clone(),
             prepared_at: now(),
             is_from_sql: false,
             declared: declared.to_vec(),
             first: Some(known.prepared.clone()),
             plan: Mutex::new(Some((known.prepared.clone(), Some(meaning)))),
+            execution_count: AtomicU64::new(0),
         })
     }
 
@@ -128,10 +164,10 @@ impl Session {
     /// # Errors
     /// 42P05 if the name is taken.
     pub fn store_statement(&mut self, name: &str, statement: PreparedStatement) -> SqlResult<()> {
-        if !name.is_empty() && self.statements.contains_key(name) {
+        if !name.is_empty() && self.shared.statements.get(name).is_some() {
             return Err(taken(name));
         }
-        self.statements.insert(name.to_owned(), Arc::new(statement));
+        self.shared.statements.insert(name, statement);
         Ok(())
     }
 
@@ -147,17 +183,12 @@ impl Session {
             ),
             name => no_statement(name),
         };
-        self.statements.get(name).cloned().ok_or_else(missing)
+        self.shared.statements.get(name).ok_or_else(missing)
     }
 
     /// Forgets a statement; a missing one is fine.
     pub fn close_statement(&mut self, name: &str) {
-        self.statements.remove(name);
-    }
-
-    /// All statements by name, for `pg_prepared_statements`.
-    pub fn statements(&self) -> impl Iterator<Item = (&String, &Arc<PreparedStatement>)> {
-        self.statements.iter().filter(|(name, _)| !name.is_empty())
+        self.shared.statements.remove(name);
     }
 
     /// The present plan of a statement, bound again if the catalog moved on.
@@ -168,6 +199,7 @@ impl Session {
         let (Body::Query(parsed), Some(first)) = (&prepared.statement.body, &prepared.first) else {
             return Ok(None);
         };
+        prepared.execution_count.fetch_add(1, Ordering::Relaxed);
         let known = self.plans_apply();
         if let Some((meaning, catalog)) = &known
             && let Some((plan, bound_for)) = &*prepared.plan.lock()
@@ -201,7 +233,12 @@ impl Session {
     fn columns_of_command(&self, command: &Command) -> Option<Arc<[ResultColumn]>> {
         match command {
             Command::Show(name) => Some(show_columns(name.as_deref())),
-            Command::Execute { name, .. } => self.columns_of(self.statements.get(name)?),
+            Command::Execute { name, .. } => {
+                // Only queries can be executed by name. Following a command could lead back to this one.
+                let target = self.shared.statements.get(name)?;
+                let is_query = matches!(target.statement.body, Body::Query(_));
+                target.first.as_ref().filter(|_| is_query)?.columns.clone()
+            }
             Command::Fetch {
                 cursor, is_move: false, ..
             } => self.portals.get(cursor)?.columns(),
@@ -222,7 +259,7 @@ impl Session {
                     .at(Some(inner.offset + 1)),
             );
         }
-        if self.statements.contains_key(name) {
+        if self.shared.statements.get(name).is_some() {
             return Err(taken(name));
         }
         let declared = types
@@ -251,7 +288,7 @@ impl Session {
         arguments: &[ast::Expr],
         execute: &Statement,
     ) -> SqlResult<Answer> {
-        let prepared = self.statements.get(name).cloned().ok_or_else(|| no_statement(name))?;
+        let prepared = self.shared.statements.get(name).ok_or_else(|| no_statement(name))?;
         let Body::Query(parsed) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXECUTE of a session command"));
         };
@@ -276,7 +313,7 @@ impl Session {
         let Command::Execute { name, arguments } = &**command else {
             return Ok(Cow::Borrowed(parsed));
         };
-        let prepared = self.statements.get(name).ok_or_else(|| no_statement(name))?;
+        let prepared = self.shared.statements.get(name).ok_or_else(|| no_statement(name))?;
         let Body::Query(query) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXPLAIN of a session command"));
         };
@@ -297,11 +334,11 @@ impl Session {
     pub(super) fn deallocate(&mut self, name: Option<&str>) -> SqlResult<Answer> {
         match name {
             Some(name) => {
-                self.statements.remove(name).ok_or_else(|| no_statement(name))?;
+                self.shared.statements.remove(name).ok_or_else(|| no_statement(name))?;
                 Ok(Answer::Done(Complete::Fixed("DEALLOCATE")))
             }
             None => {
-                self.statements.clear();
+                self.shared.statements.clear();
                 Ok(Answer::Done(Complete::Fixed("DEALLOCATE ALL")))
             }
         }
@@ -385,6 +422,14 @@ fn taken(name: &str) -> SqlError {
     SqlError::new(
         SqlState::DUPLICATE_PREPARED_STATEMENT,
         format!("prepared statement \"{name}\" already exists"),
+    )
+}
+
+/// 42P02: a simple query has no parameters.
+pub(crate) fn no_parameter(position: usize) -> SqlError {
+    SqlError::new(
+        SqlState::UNDEFINED_PARAMETER,
+        format!("there is no parameter ${}", position + 1),
     )
 }
 

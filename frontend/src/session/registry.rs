@@ -10,16 +10,24 @@ use planner::{SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 use txn::{Node, SESSION_COUNT_MAX};
 
+use super::admission::Admission;
 use super::advisory::Advisory;
 use super::shared::{Shared, Stop};
+use super::statistics::Statistics;
 
 /// The sessions of this node.
 pub struct Registry {
     sessions: RwLock<Sessions>,
     count_max: usize,
+    /// Of those, how many only superusers get.
+    reserved_count: usize,
     is_empty: Notify,
+    /// The slots of long statements.
+    pub admission: Admission,
     /// Advisory locks of the sessions.
     pub advisory: Advisory,
+    /// What the sessions have counted.
+    pub statistics: Statistics,
     /// Makes the number of a session of its count on this node.
     number: OnceLock<Numbering>,
 }
@@ -35,16 +43,46 @@ struct Sessions {
     is_closed: bool,
 }
 
+impl Sessions {
+    fn check_room(&self, count_max: usize) -> SqlResult<()> {
+        if self.is_closed {
+            return Err(SqlError::new(
+                SqlState::CANNOT_CONNECT_NOW,
+                "the database system is shutting down",
+            ));
+        }
+        if self.by_id.len() >= count_max {
+            return Err(SqlError::new(
+                SqlState::TOO_MANY_CONNECTIONS,
+                "sorry, too many clients already",
+            ));
+        }
+        Ok(())
+    }
+}
+
 impl Registry {
     /// A registry with room for a number of sessions.
     pub fn new(count_max: usize) -> Self {
         Self {
             sessions: RwLock::default(),
             count_max,
+            reserved_count: 0,
             is_empty: Notify::new(),
+            admission: Admission::new(None),
             advisory: Advisory::default(),
+            statistics: Statistics::default(),
             number: OnceLock::new(),
         }
+    }
+
+    /// Keeps the last so many places for superusers.
+    ///
+    /// # Panics
+    /// If there are not so many.
+    pub fn reserving(self, reserved_count: usize) -> Self {
+        assert!(reserved_count <= self.count_max);
+        Self { reserved_count, ..self }
     }
 
     /// From now on sessions are numbered as those of this node. Before that none begins.
@@ -62,22 +100,42 @@ impl Registry {
         self.count_max
     }
 
-    /// Takes a place and a number for a connection that is starting.
+    /// Places that only superusers get.
+    pub fn reserved_count(&self) -> usize {
+        self.reserved_count
+    }
+
+    /// Checks that at least a superuser could get a place now.
     ///
     /// # Errors
     /// 53300 when all places are taken, 57P03 during shutdown.
+    pub fn check_room(&self) -> SqlResult<()> {
+        self.sessions.read().check_room(self.count_max)
+    }
+
+    /// Takes a place and a number for a session that is starting.
+    ///
+    /// # Errors
+    /// 53300 when only the superusers' places are left, 57P03 during shutdown.
     pub fn reserve(&self) -> SqlResult<u32> {
+        self.reserve_leaving(self.reserved_count)
+    }
+
+    /// As [`reserve`](Self::reserve), and may take one of the last places.
+    ///
+    /// # Errors
+    /// As [`check_room`](Self::check_room).
+    pub fn reserve_for_superuser(&self) -> SqlResult<u32> {
+        self.reserve_leaving(0)
+    }
+
+    fn reserve_leaving(&self, left_count: usize) -> SqlResult<u32> {
         let mut sessions = self.sessions.write();
-        if sessions.is_closed {
-            return Err(SqlError::new(
-                SqlState::CANNOT_CONNECT_NOW,
-                "the database system is shutting down",
-            ));
-        }
-        if sessions.by_id.len() >= self.count_max {
+        sessions.check_room(self.count_max)?;
+        if sessions.by_id.len() + left_count >= self.count_max {
             return Err(SqlError::new(
                 SqlState::TOO_MANY_CONNECTIONS,
-                "sorry, too many clients already",
+                "remaining connection slots are reserved for non-replication superuser connections",
             ));
         }
         let number = self

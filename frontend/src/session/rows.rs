@@ -78,6 +78,19 @@ impl Rows {
     /// 40001 at once: the statement may be run again.
     pub async fn begin(&mut self) -> SqlResult<()> {
         self.read_batch().await;
+        self.take_refusal()
+    }
+
+    /// As [`Self::begin`], but reads all rows.
+    ///
+    /// # Errors
+    /// As [`Self::begin`].
+    pub async fn complete(&mut self) -> SqlResult<()> {
+        self.read_ahead().await;
+        self.take_refusal()
+    }
+
+    fn take_refusal(&mut self) -> SqlResult<()> {
         let refused = |error: &mut SqlError| error.code() == SqlState::SERIALIZATION_FAILURE;
         self.failure.take_if(refused).map_or(Ok(()), Err)
     }

@@ -8,17 +8,18 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use planner::catalog::{Relation, acl};
+use planner::catalog::{Relation, RelationKind, acl};
 use planner::{SqlError, SqlResult, SqlState};
 use storage::Datum;
-use tokio::runtime::Handle;
 
 use super::shared::Shared;
 
 /// nextval
 pub fn next_value(shared: &Shared, sequence: u32) -> SqlResult<i64> {
     let relation = relation(shared, sequence)?;
-    allowed(shared, &relation, acl::USAGE | acl::UPDATE)?;
+    if !may_fill_identity(shared, &relation) {
+        allowed(shared, &relation, acl::USAGE | acl::UPDATE)?;
+    }
     writable(shared, &relation, "nextval")?;
     let parameters = relation
         .sequence
@@ -61,8 +62,11 @@ pub fn last_value(shared: &Shared) -> SqlResult<i64> {
     let catalog = shared.catalog.lock().clone();
     let sequences = shared.sequences.lock();
     // A sequence that was dropped has no last value.
-    let last = sequences.last.filter(|last| catalog.relations.contains_key(last));
-    let value = last.and_then(|last| sequences.values.get(&last));
+    let last = sequences.last.and_then(|last| catalog.relations.get(&last));
+    if let Some(last) = last {
+        allowed(shared, last, acl::USAGE | acl::SELECT)?;
+    }
+    let value = last.and_then(|last| sequences.values.get(&last.id));
     value.copied().ok_or_else(|| {
         SqlError::new(
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -108,17 +112,28 @@ fn relation(shared: &Shared, sequence: u32) -> SqlResult<Arc<Relation>> {
     })
 }
 
-/// 42501 without one of these privileges. Who may insert may draw from the sequence of an identity column: it is part of the table.
+/// 42501 without one of these privileges.
 fn allowed(shared: &Shared, sequence: &Relation, wanted: acl::Privileges) -> SqlResult<()> {
     let catalog = shared.catalog.lock().clone();
-    let owner = sequence.sequence.as_ref().and_then(|parameters| parameters.owned_by);
-    let column = owner.and_then(|(table, at)| catalog.relations.get(&table)?.columns.get(usize::from(at)));
-    let is_identity = column.is_some_and(|column| column.identity.is_some());
-    let role = catalog.role_id(&shared.role.lock().0);
-    match is_identity || catalog.may(role, sequence.guarded(), wanted) {
+    match catalog.may(shared.roles().current(), sequence.guarded(), wanted) {
         true => Ok(()),
         false => Err(acl::denied("sequence", &sequence.name)),
     }
+}
+
+/// Whether the sequence fills an identity column that the current role may write, which needs no privilege on the sequence.
+/// The call does not say which view the statement names, so the privilege on any view of another role counts.
+fn may_fill_identity(shared: &Shared, sequence: &Relation) -> bool {
+    let (role, catalog) = (shared.roles().current(), shared.catalog.lock().clone());
+    let may_write = |relation: &Relation| catalog.may(role, relation.guarded(), acl::INSERT | acl::UPDATE);
+    let is_way_in = |view: &Arc<Relation>| view.kind == RelationKind::View && view.owner != role && may_write(view);
+    let owner = sequence.sequence.as_ref().and_then(|parameters| parameters.owned_by);
+    let Some((table, at)) = owner.and_then(|(table, at)| Some((catalog.relations.get(&table)?, usize::from(at))))
+    else {
+        return false;
+    };
+    let is_identity = table.columns.get(at).is_some_and(|column| column.identity.is_some());
+    is_identity && (may_write(table) || catalog.relations.values().any(is_way_in))
 }
 
 /// 25006 in a read-only transaction, unless the sequence is a temporary one.
@@ -150,6 +165,6 @@ pub(super) fn wait<T>(work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     match work.as_mut().now_or_never() {
         Some(result) => result,
-        None => tokio::task::block_in_place(|| Handle::current().block_on(work)),
+        None => super::admission::block_on(work),
     }
 }

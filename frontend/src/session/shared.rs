@@ -4,13 +4,14 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use planner::cached::{Meaning, PlanCache};
 use planner::catalog::Catalog;
-use planner::eval::SessionFacts;
+use planner::eval::{SessionFacts, SessionView};
 use planner::modify::Deferred;
+use planner::system::Encryption;
 use planner::{Severity, SqlError, SqlState};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -18,8 +19,11 @@ use tokio_util::sync::CancellationToken;
 use txn::{Transaction, TxnError};
 
 use super::Services;
+use super::admission::Pacing;
+use super::listing::{Cursors, Statements};
 use super::notify::{Notice, Pending};
-use super::settings::{Settings, Values};
+use super::settings::{Roles, Settings, Values};
+use super::statistics::Tally;
 
 /// Who a session is; fixed once it is authenticated.
 #[derive(Clone, Debug)]
@@ -28,8 +32,6 @@ pub struct Identity {
     pub id: u32,
     /// What a cancel request must know.
     pub secret: [u8; 4],
-    /// Role that logged in.
-    pub user: String,
     /// Database.
     pub database: String,
     /// Client.
@@ -78,6 +80,27 @@ pub struct Activity {
     pub state_change: i64,
     /// When the transaction started.
     pub transaction_start: Option<i64>,
+    /// How the connection is protected.
+    pub encryption: Encryption,
+    /// Time that it was active and idle in a transaction, since the statistics last took it.
+    times: (Duration, Duration),
+}
+
+impl Activity {
+    fn enter(&mut self, doing: Doing, now: i64) {
+        let passed = Duration::from_micros(u64::try_from(now - self.state_change).unwrap_or(0));
+        match self.doing {
+            Doing::Idle => {}
+            Doing::Active => self.times.0 += passed,
+            Doing::IdleInTransaction | Doing::IdleInTransactionAborted => self.times.1 += passed,
+        }
+        (self.doing, self.state_change) = (doing, now);
+    }
+
+    /// The time that it was active, and idle in a transaction, since the last call.
+    pub(super) fn take_times(&mut self) -> (Duration, Duration) {
+        std::mem::take(&mut self.times)
+    }
 }
 
 /// Characteristics of the present transaction, as SHOW prints them.
@@ -110,14 +133,18 @@ pub struct Shared {
     pub characteristics: Mutex<Option<Characteristics>>,
     /// For `pg_stat_activity`.
     pub activity: Mutex<Activity>,
+    /// For the other `pg_stat_*` views.
+    pub(super) tally: Mutex<Tally>,
+    /// Prepared statements.
+    pub statements: Statements,
+    /// For `pg_cursors`.
+    pub cursors: Cursors,
     /// Notices the running statement raised.
     pub notices: Mutex<Vec<Notice>>,
     /// LISTEN and NOTIFY of the present transaction.
     pub pending: Mutex<Vec<Pending>>,
     /// Constraints that are looked at when the present transaction ends.
     pub deferred: Mutex<Deferred>,
-    /// Current role after SET ROLE, and whether it is a superuser.
-    pub role: Mutex<(String, bool)>,
     /// Catalog of the running statement.
     pub catalog: Mutex<Arc<Catalog>>,
     /// Cancels what the running statement has started elsewhere.
@@ -126,6 +153,8 @@ pub struct Shared {
     pub deadline: Mutex<Option<Instant>>,
     /// Number of the open transaction, 0 for none.
     pub transaction_id: AtomicU64,
+    /// The open transaction, for exported snapshots.
+    pub transaction: Mutex<Weak<Transaction>>,
     /// The transaction that is being committed.
     pub committing: Mutex<Option<Arc<Transaction>>>,
     /// Whether it is, and only others have to be told.
@@ -142,15 +171,22 @@ pub struct Shared {
     meaning: Mutex<Option<MeaningMemo>>,
     pub(super) statement_time: AtomicI64,
     pub(super) transaction_time: AtomicI64,
+    /// Whether `transaction_time` is that of the transaction in progress, which may not have touched a table yet.
+    is_started: AtomicBool,
+    /// Whether `transaction_time` was read since this was last cleared.
+    pub(super) has_read_clock: AtomicBool,
     is_cancelled: AtomicBool,
     is_terminated: AtomicBool,
+    /// Read and written with `activity` locked.
+    ends_when_idle: AtomicBool,
     wake: Notify,
+    /// How admission control treats the running statement.
+    pub(crate) pacing: Pacing,
 }
 
 /// What a session's statements mean beside their text, and what that was found from.
 struct MeaningMemo {
     values: Arc<Values>,
-    role: (String, bool),
     catalog_version: u64,
     meaning: Option<Meaning>,
 }
@@ -166,17 +202,12 @@ pub struct Sequences {
 
 impl Shared {
     /// The shared part of a new session.
-    pub fn new(
-        identity: Identity,
-        settings: Settings,
-        is_superuser: bool,
-        catalog: Arc<Catalog>,
-        services: Weak<Services>,
-    ) -> Self {
+    pub fn new(identity: Identity, settings: Settings, catalog: Arc<Catalog>, services: Weak<Services>) -> Self {
         let now = now();
-        let role = (identity.user.clone(), is_superuser);
+        let database = catalog.database(&identity.database).map_or(0, |database| database.id);
         Self {
             identity,
+            tally: Mutex::new(Tally::new(database)),
             settings: Mutex::new(settings),
             characteristics: Mutex::new(None),
             activity: Mutex::new(Activity {
@@ -185,16 +216,20 @@ impl Shared {
                 query_start: now,
                 state_change: now,
                 transaction_start: None,
+                encryption: Encryption::Plain,
+                times: Default::default(),
             }),
+            statements: Statements::default(),
+            cursors: Cursors::default(),
             notices: Mutex::default(),
             pending: Mutex::default(),
             deferred: Mutex::default(),
-            role: Mutex::new(role),
             catalog: Mutex::new(catalog),
             sequences: Mutex::default(),
             cancel: Mutex::default(),
             deadline: Mutex::new(None),
             transaction_id: AtomicU64::new(0),
+            transaction: Mutex::default(),
             committing: Mutex::default(),
             is_committed: AtomicBool::new(false),
             reads_past_of: AtomicU64::new(0),
@@ -203,9 +238,13 @@ impl Shared {
             meaning: Mutex::new(None),
             statement_time: AtomicI64::new(now),
             transaction_time: AtomicI64::new(now),
+            is_started: AtomicBool::new(false),
+            has_read_clock: AtomicBool::new(false),
             is_cancelled: AtomicBool::new(false),
             is_terminated: AtomicBool::new(false),
+            ends_when_idle: AtomicBool::new(false),
             wake: Notify::new(),
+            pacing: Pacing::default(),
         }
     }
 
@@ -213,10 +252,11 @@ impl Shared {
     pub fn arrive(&self, query: &str) {
         let now = now();
         self.statement_time.store(now, Ordering::Relaxed);
+        self.start_transaction();
         self.is_cancelled.store(false, Ordering::Release);
         self.set_committed(false);
         let mut activity = self.activity.lock();
-        activity.doing = Doing::Active;
+        activity.enter(Doing::Active, now);
         if &*activity.query != query {
             // Longer queries are cut, as track_activity_query_size does.
             let end = (0..=query.len().min(1024))
@@ -226,50 +266,83 @@ impl Shared {
             activity.query = query[..end].into();
         }
         activity.query_start = now;
-        activity.state_change = now;
     }
 
     /// The session waits for its client again.
     pub fn rest(&self, doing: Doing) {
         let mut activity = self.activity.lock();
-        activity.doing = doing;
-        activity.state_change = now();
+        activity.enter(doing, now());
         if doing == Doing::Idle {
             activity.transaction_start = None;
+            self.end_transaction();
+            if self.ends_when_idle.load(Ordering::Relaxed) {
+                self.stop(Stop::Terminate);
+            }
         }
     }
 
-    /// A transaction starts with the present statement.
+    /// Ends the session as soon as it is outside a transaction.
+    pub fn end_when_idle(&self) {
+        let activity = self.activity.lock();
+        self.ends_when_idle.store(true, Ordering::Relaxed);
+        if activity.doing == Doing::Idle && activity.transaction_start.is_none() {
+            self.stop(Stop::Terminate);
+        }
+    }
+
+    /// Parameter values arrived, which may be the first message of a transaction: `'now'` among them is its start.
+    pub fn arrive_values(&self) {
+        if !self.is_started.load(Ordering::Relaxed) {
+            self.statement_time.store(now(), Ordering::Relaxed);
+            self.start_transaction();
+        }
+    }
+
+    /// The next statement belongs to another transaction.
+    fn end_transaction(&self) {
+        self.is_started.store(false, Ordering::Relaxed);
+    }
+
+    /// Ends and counts the transaction in progress, if there is one.
+    pub(super) fn finish_transaction(&self, is_committed: bool) {
+        if self.is_started.swap(false, Ordering::Relaxed) {
+            self.count_transaction(is_committed);
+        }
+    }
+
+    /// A transaction starts with the present statement, unless one is in progress.
     pub fn start_transaction(&self) {
+        if self.is_started.swap(true, Ordering::Relaxed) {
+            return;
+        }
         let time = self.statement_time.load(Ordering::Relaxed);
         self.transaction_time.store(time, Ordering::Relaxed);
         self.activity.lock().transaction_start = Some(time);
     }
 
     /// What the session's statements mean beside their text, for the plan cache; `None` if it must do without.
-    pub fn meaning(&self, plans: &PlanCache, catalog: &Catalog) -> Option<Meaning> {
+    pub fn meaning(&self, plans: &PlanCache, catalog: &Arc<Catalog>) -> Option<Meaning> {
         let values = self.settings.lock().current().clone();
         let mut memo = self.meaning.lock();
         if let Some(memo) = &*memo
             && Arc::ptr_eq(&memo.values, &values)
-            && memo.role == *self.role.lock()
             && memo.catalog_version == catalog.version
         {
             return memo.meaning;
         }
-        let role = self.role.lock().clone();
+        // `$user` in the search path is the role's name in this catalog.
+        self.see(catalog);
         let path = catalog.search_path(self);
         let text = format!(
-            "{:?} {:?} {:?} {path:?}\n{}",
+            "{:?} {:?} {path:?}\n{}",
             self.identity.database,
-            self.identity.user,
-            role,
+            values.roles,
             values.meaning()
         );
-        let meaning = plans.meaning(&text);
+        let is_cached = self.settings.lock().show("cambium.plan_cache").as_deref() != Some("off");
+        let meaning = is_cached.then(|| plans.meaning(&text)).flatten();
         *memo = Some(MeaningMemo {
             values,
-            role,
             catalog_version: catalog.version,
             meaning,
         });
@@ -284,6 +357,8 @@ impl Shared {
         }
         // Work that does not come back to its own task soon (a sleep, a sort elsewhere) learns of it by the token.
         self.cancel.lock().cancel();
+        // A statement that waits for its turn is watched twice. The stored permit is for a watcher that has yet to wait.
+        self.wake.notify_waiters();
         self.wake.notify_one();
     }
 
@@ -341,7 +416,19 @@ impl Shared {
 
     /// Whether the current role is a superuser.
     pub fn is_superuser(&self) -> bool {
-        self.role.lock().1
+        let role = self.roles().current();
+        self.catalog.lock().is_superuser(role)
+    }
+
+    /// The session's roles.
+    pub fn roles(&self) -> Roles {
+        self.settings.lock().current().roles
+    }
+
+    /// The name that a role has now; one that was dropped is named as `pg_get_userbyid` names it.
+    pub fn role_name(&self, role: u32) -> String {
+        let name = self.catalog.lock().roles.get(&role).map(|role| role.name.clone());
+        name.unwrap_or_else(|| format!("unknown (OID={role})"))
     }
 
     /// Raises a warning.
@@ -370,15 +457,7 @@ impl Shared {
                 .or_else(|| self.settings.lock().show("default_transaction_deferrable")),
             "is_superuser" => Some(on_off(self.is_superuser())),
             "cambium.read_timestamp" => Some(self.read_timestamp()),
-            "session_authorization" => Some(self.identity.user.clone()),
-            "role" => {
-                let role = self.role.lock().0.clone();
-                Some(if role == self.identity.user {
-                    "none".into()
-                } else {
-                    role
-                })
-            }
+            "seed" => Some("unavailable".into()),
             _ => self.settings.lock().show(name),
         }
     }
@@ -402,13 +481,12 @@ pub(crate) mod tests {
         let identity = Identity {
             id: 1,
             secret: *b"key!",
-            user: "ann".into(),
             database: "shop".into(),
             client: None,
             server: None,
             started: 0,
         };
-        Shared::new(identity, Settings::default(), false, Arc::default(), Weak::new())
+        Shared::new(identity, Settings::default(), Arc::default(), Weak::new())
     }
 
     #[test]
@@ -422,7 +500,7 @@ pub(crate) mod tests {
     #[test]
     fn settings_the_session_decides_are_shown() {
         let shared = shared();
-        assert_eq!(shared.show("session_authorization").as_deref(), Some("ann"));
+        assert_eq!(shared.show("role").as_deref(), Some("none"));
         assert_eq!(shared.show("is_superuser").as_deref(), Some("off"));
         assert_eq!(shared.show("transaction_isolation").as_deref(), Some("read committed"));
         assert_eq!(shared.show("nothing"), None);

@@ -126,6 +126,7 @@ impl Session {
 
     /// ROLLBACK TO
     pub(super) async fn rollback_to(&mut self, name: &str) -> SqlResult<Answer> {
+        self.shared.pacing.begin_ending();
         self.need_open("ROLLBACK TO SAVEPOINT")?;
         let depth = self.find_savepoint(name)?;
         self.savepoints.truncate(depth + 1);
@@ -229,6 +230,7 @@ impl Session {
             priority: None,
         }));
         self.shared.transaction_id.store(transaction.id(), Ordering::Relaxed);
+        *self.shared.transaction.lock() = Arc::downgrade(&transaction);
         self.transaction = Some(transaction.clone());
         transaction
     }
@@ -292,6 +294,7 @@ impl Session {
 
     /// Commits whatever is open and leaves the block.
     async fn commit(&mut self) -> SqlResult<()> {
+        self.shared.pacing.begin_ending();
         // Whatever comes, also if nobody waits for the end of this, the block is over.
         self.block = Block::Implicit;
         let mut ended = self.check_deferred().await;
@@ -375,6 +378,7 @@ impl Session {
 
     /// Rolls back whatever is open and leaves the block.
     pub(super) async fn abort(&mut self) {
+        self.shared.pacing.begin_ending();
         if let Some(transaction) = self.transaction.take() {
             transaction.rollback().await;
         }
@@ -395,6 +399,7 @@ impl Session {
         let advisory = &self.services.registry.advisory;
         advisory.roll_back_to(&self.services, self.shared.identity.id, 0).await;
         self.shared.transaction_id.store(0, Ordering::Relaxed);
+        self.shared.finish_transaction(is_committed);
         *self.shared.committing.lock() = None;
         self.shared.deferred.lock().clear();
         self.block = Block::Idle;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use planner::eval::SessionFacts;
 use planner::types::quote_ident;
 use planner::{SqlError, SqlResult, SqlState};
 
@@ -9,13 +10,14 @@ use super::Session;
 use super::block::Block;
 use super::rows::{Answer, Complete, RowSet, RowTag, Rows, text, text_column};
 use super::settings::{self, SETTINGS, Scope, table, value};
+use super::shared::{Characteristics, Shared};
 use planner::parse::command::{IsolationLevel, Modes, SetValue};
 
 const SET: Answer = Answer::Done(Complete::Fixed("SET"));
 
 impl Session {
     /// SET
-    pub(super) fn set(&mut self, name: &str, value: &SetValue, scope: Scope) -> SqlResult<Answer> {
+    pub(super) async fn set(&mut self, name: &str, value: &SetValue, scope: Scope) -> SqlResult<Answer> {
         if scope == Scope::Local && self.block == Block::Idle {
             self.shared.warn(
                 SqlState::NO_ACTIVE_SQL_TRANSACTION,
@@ -27,15 +29,14 @@ impl Session {
             SetValue::Default => None,
             SetValue::List(values) => Some(joined(name, values)?),
         };
-        self.change(name, text.as_deref(), scope)?;
+        self.change(name, text.as_deref(), scope).await?;
         Ok(SET)
     }
 
     /// RESET
-    pub(super) fn reset(&mut self, name: Option<&str>) -> SqlResult<Answer> {
+    pub(super) async fn reset(&mut self, name: Option<&str>) -> SqlResult<Answer> {
         match name {
-            Some("role" | "session_authorization") => self.reset_role(),
-            Some(name) => self.change(name, None, Scope::Session)?,
+            Some(name) => self.change(name, None, Scope::Session).await?,
             None => {
                 self.begin_settings();
                 self.shared.settings.lock().reset_all();
@@ -45,7 +46,9 @@ impl Session {
     }
 
     /// SHOW
-    pub(super) fn show(&mut self, name: Option<&str>) -> SqlResult<Answer> {
+    pub(super) async fn show(&mut self, name: Option<&str>) -> SqlResult<Answer> {
+        // `is_superuser` is looked up in it.
+        self.catalog().await?;
         let (columns, rows) = match name {
             Some(name) => {
                 let value = self.shared.show(name).ok_or_else(|| settings::unrecognized(name))?;
@@ -69,7 +72,7 @@ impl Session {
     }
 
     /// SET SESSION CHARACTERISTICS
-    pub(super) fn set_characteristics(&mut self, modes: &Modes) -> SqlResult<Answer> {
+    pub(super) async fn set_characteristics(&mut self, modes: &Modes) -> SqlResult<Answer> {
         let on_off = |value: bool| if value { "on" } else { "off" };
         let changes = [
             ("default_transaction_isolation", modes.isolation_name()),
@@ -78,64 +81,25 @@ impl Session {
         ];
         for (name, value) in changes {
             if value.is_some() {
-                self.change(name, value, Scope::Session)?;
+                self.change(name, value, Scope::Session).await?;
             }
         }
         Ok(SET)
     }
 
-    /// SET ROLE
-    pub(super) async fn set_role(&mut self, role: Option<&str>, _scope: Scope) -> SqlResult<Answer> {
-        let Some(name) = role else {
-            self.reset_role();
-            return Ok(SET);
-        };
-        let catalog = self.catalog().await?;
-        let wanted = catalog.role(name).ok_or_else(|| no_role(name))?;
-        let own = catalog.role(&self.shared.identity.user);
-        let is_allowed = own.is_some_and(|own| catalog.has_role(own.id, wanted.id));
-        if !is_allowed {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("permission denied to set role \"{name}\""),
-            ));
-        }
-        *self.shared.role.lock() = (wanted.name.clone(), wanted.superuser);
-        Ok(SET)
+    /// SET ROLE; `None` is NONE.
+    pub(super) async fn set_role(&mut self, role: Option<&str>, scope: Scope) -> SqlResult<Answer> {
+        let value = SetValue::List(vec![role.unwrap_or("none").to_owned()]);
+        self.set("role", &value, scope).await
     }
 
-    /// SET SESSION AUTHORIZATION: the session goes on as another role.
+    /// SET SESSION AUTHORIZATION; `None` is DEFAULT.
     pub(super) async fn set_authorization(&mut self, role: Option<&str>, scope: Scope) -> SqlResult<Answer> {
-        let Some(name) = role else {
-            self.reset_role();
-            return Ok(SET);
-        };
-        let catalog = self.catalog().await?;
-        let is_superuser = catalog
-            .role(&self.shared.identity.user)
-            .is_some_and(|own| own.superuser);
-        if !is_superuser && name != self.shared.identity.user {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "permission denied to set session authorization",
-            ));
-        }
-        self.set_role(Some(name), scope).await
+        let value = role.map_or(SetValue::Default, |role| SetValue::List(vec![role.to_owned()]));
+        self.set("session_authorization", &value, scope).await
     }
 
-    /// The role that logged in is the current one again.
-    pub(super) fn reset_role(&mut self) {
-        let user = self.shared.identity.user.clone();
-        let is_superuser = self
-            .shared
-            .catalog
-            .lock()
-            .role(&user)
-            .is_some_and(|role| role.superuser);
-        *self.shared.role.lock() = (user, is_superuser);
-    }
-
-    fn change(&mut self, name: &str, value: Option<&str>, scope: Scope) -> SqlResult<()> {
+    async fn change(&mut self, name: &str, value: Option<&str>, scope: Scope) -> SqlResult<()> {
         if let Some(modes) = transaction_modes(name, value)? {
             return if self.block == Block::Idle {
                 Ok(())
@@ -143,21 +107,54 @@ impl Session {
                 self.apply_modes(&modes)
             };
         }
-        if name.eq_ignore_ascii_case("seed") {
-            return Err(SqlError::unsupported("SET SEED").hint("Call setseed()."));
-        }
-        self.begin_settings();
-        let is_superuser = self.shared.is_superuser();
+        // What the role may set is decided by its attributes and memberships of this moment.
+        let catalog = self.catalog().await?;
         // Outside a block a local change ends with its own statement.
         if scope == Scope::Local && self.block == Block::Idle {
-            return self
-                .shared
-                .settings
-                .lock()
-                .clone()
-                .set(name, value, scope, is_superuser);
+            let mut tried = self.shared.settings.lock().clone();
+            return tried.assign(name, value, scope, &catalog);
         }
-        self.shared.settings.lock().set(name, value, scope, is_superuser)
+        self.shared.assign(name, value, scope)
+    }
+}
+
+impl Shared {
+    /// Changes a setting as part of the present transaction, for SET, RESET and `set_config` alike.
+    pub(super) fn assign(&self, name: &str, value: Option<&str>, scope: Scope) -> SqlResult<()> {
+        let catalog = self.catalog.lock().clone();
+        let mut settings = self.settings.lock();
+        settings.begin_once();
+        settings.assign(name, value, scope, &catalog)?;
+        if name.eq_ignore_ascii_case("seed")
+            && value.is_some()
+            && let Ok(seed) = settings.current().named("seed").parse()
+        {
+            self.set_seed(seed);
+        }
+        Ok(())
+    }
+
+    /// `set_config` of a transaction mode. A query is running, so the only change still possible is to READ ONLY.
+    pub(super) fn change_modes_in_query(&self, modes: &Modes) -> SqlResult<()> {
+        let is_on = |name| self.show(name).as_deref() == Some("on");
+        let mut current = Characteristics {
+            isolation: self.show("transaction_isolation").unwrap_or_default(),
+            is_read_only: is_on("transaction_read_only"),
+            is_deferrable: is_on("transaction_deferrable"),
+        };
+        let late = |message: &str| Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        if modes.isolation_name().is_some_and(|level| level != current.isolation) {
+            return late("SET TRANSACTION ISOLATION LEVEL must be called before any query");
+        }
+        if modes.deferrable.is_some() {
+            return late("SET TRANSACTION [NOT] DEFERRABLE must be called before any query");
+        }
+        if modes.read_only == Some(false) && current.is_read_only {
+            return late("transaction read-write mode must be set before any query");
+        }
+        current.is_read_only |= modes.read_only == Some(true);
+        *self.characteristics.lock() = Some(current);
+        Ok(())
     }
 }
 
@@ -174,7 +171,7 @@ pub fn show_columns(name: Option<&str>) -> Arc<[planner::statement::ResultColumn
 }
 
 /// The settings that are transaction modes by another name.
-fn transaction_modes(name: &str, value: Option<&str>) -> SqlResult<Option<Modes>> {
+pub(super) fn transaction_modes(name: &str, value: Option<&str>) -> SqlResult<Option<Modes>> {
     let mut modes = Modes::default();
     let name = name.to_ascii_lowercase();
     let Some(position) = [
@@ -217,8 +214,4 @@ fn joined(name: &str, values: &[String]) -> SqlResult<String> {
         return Err(value::invalid(format!("SET {name} takes only one argument")));
     }
     Ok(values.join(", "))
-}
-
-fn no_role(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
 }

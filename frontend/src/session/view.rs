@@ -8,9 +8,10 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::cached::CacheCounts;
 use planner::catalog::{Catalog, PG_CATALOG, Relation, user_type};
+use planner::counters::{DatabaseStatistics, RelationEvent, StatementStatistics};
 use planner::eval::{SessionFacts, SessionView};
 use planner::modify::Deferred;
-use planner::session::ExecutionSession;
+use planner::session::{CursorInfo, ExecutionSession, StatementInfo};
 use planner::system::{Activity, AdvisoryLock, SettingInfo, signature};
 use planner::types::quote_ident;
 use planner::types::{Style, oid};
@@ -19,9 +20,9 @@ use rand::{Rng, SeedableRng};
 use storage::Datum;
 
 use super::notify::{Notice, Pending};
-use super::settings::table::Kind as TableKind;
-use super::settings::{SETTINGS, Scope, Setting, table, value};
+use super::settings::{SETTINGS, Scope, table};
 use super::shared::Shared;
+use super::statistics;
 
 impl SessionView for Shared {
     fn catalog(&self) -> Option<Arc<Catalog>> {
@@ -45,6 +46,28 @@ impl ExecutionSession for Shared {
         self.settings.lock().current().timeouts.lock
     }
 
+    fn call_waiting<'a>(&'a self, function: &'a str, args: &'a [Datum]) -> BoxFuture<'a, SqlResult<Datum>> {
+        Box::pin(async move { super::advisory::call(&super::calls::services(self)?, self, function, args).await })
+    }
+
+    fn count(&self, relation: u32, event: RelationEvent) {
+        self.count_relation(relation, event);
+    }
+
+    fn database_statistics(&self, database: u32) -> DatabaseStatistics {
+        let services = self.services.upgrade();
+        services
+            .map(|services| statistics::of_database(&services.registry, database))
+            .unwrap_or_default()
+    }
+
+    fn statement_statistics(&self) -> StatementStatistics {
+        let services = self.services.upgrade();
+        services
+            .map(|services| statistics::of_statements(&services.registry))
+            .unwrap_or_default()
+    }
+
     fn advisory_locks(&self) -> BoxFuture<'_, Vec<AdvisoryLock>> {
         let services = self.services.upgrade();
         Box::pin(async move {
@@ -59,16 +82,16 @@ impl ExecutionSession for Shared {
         let services = self.services.upgrade();
         Box::pin(async move {
             let Some(services) = services else { return Vec::new() };
-            let mut activities = crate::peers::activities(&services).await;
-            let catalog = self.catalog.lock().clone();
-            let role = catalog.role_id(&self.current_user());
-            // Statements of others tell their data, and passwords.
-            let is_secret = |one: &&mut Activity| !catalog.has_role(role, catalog.role_id(&one.user));
-            for one in activities.iter_mut().filter(is_secret) {
-                one.query = "<insufficient privilege>".into();
-            }
-            activities
+            crate::peers::activities(&services).await
         })
+    }
+
+    fn prepared_statements(&self) -> Vec<StatementInfo> {
+        self.statements.list()
+    }
+
+    fn cursors(&self) -> Vec<Arc<CursorInfo>> {
+        self.cursors.list()
     }
 
     fn plan_cache(&self) -> Option<CacheCounts> {
@@ -76,12 +99,21 @@ impl ExecutionSession for Shared {
     }
 
     fn settings(&self) -> Vec<SettingInfo> {
-        let values = self.settings.lock().current().clone();
-        SETTINGS
-            .iter()
-            .enumerate()
-            .map(|(position, setting)| setting_info(setting, values.get(position)))
-            .collect()
+        let mut settings = self.settings.lock().describe();
+        // These are the state of the transaction, not stored values.
+        let is_state = |name: &str| name.starts_with("transaction_") || name == "cambium.read_timestamp";
+        for setting in settings.iter_mut().filter(|setting| is_state(&setting.name)) {
+            setting.value = self.show(&setting.name).unwrap_or_default();
+        }
+        settings
+    }
+
+    fn enter_owner(&self, owner: u32) {
+        self.settings.lock().enter_owner(owner);
+    }
+
+    fn leave_owner(&self) {
+        self.settings.lock().leave_owner();
     }
 }
 
@@ -110,11 +142,15 @@ impl SessionFacts for Shared {
     }
 
     fn current_user(&self) -> String {
-        self.role.lock().0.clone()
+        self.role_name(self.roles().current())
+    }
+
+    fn current_user_oid(&self) -> u32 {
+        self.roles().current()
     }
 
     fn session_user(&self) -> String {
-        self.identity.user.clone()
+        self.role_name(self.roles().session)
     }
 
     fn style(&self) -> Arc<Style> {
@@ -123,27 +159,34 @@ impl SessionFacts for Shared {
 
     fn set_setting(&self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<String> {
         let scope = if is_local { Scope::Local } else { Scope::Session };
-        let is_superuser = self.is_superuser();
-        let mut settings = self.settings.lock();
-        settings.begin_once();
-        settings.set(name, value, scope, is_superuser)?;
-        drop(settings);
+        match super::variables::transaction_modes(name, value)? {
+            Some(modes) => self.change_modes_in_query(&modes)?,
+            None => self.assign(name, value, scope)?,
+        }
         Ok(self.show(name).unwrap_or_default())
     }
 
     fn check_setting(&self, name: &str, value: Option<&str>) -> SqlResult<String> {
-        if matches!(name, "role" | "session_authorization") {
-            return Err(SqlError::unsupported(format!(
-                "setting \"{name}\" for sessions to come"
-            )));
+        let catalog = self.catalog.lock().clone();
+        match name.to_ascii_lowercase().as_str() {
+            // Membership is checked at each login.
+            "role" => {}
+            "session_authorization" | "seed" | "transaction_isolation" | "transaction_read_only" if value.is_some() => {
+                return Err(SqlError::unsupported(format!(
+                    "setting \"{name}\" for sessions to come"
+                )));
+            }
+            _ => {
+                let mut tried = self.settings.lock().clone();
+                tried.assign(name, value, Scope::Session, &catalog)?;
+            }
         }
-        let mut tried = self.settings.lock().clone();
-        tried.set(name, value, Scope::Session, self.is_superuser())?;
         let known = table::find(name).map(|position| SETTINGS[position].name.to_owned());
         Ok(known.unwrap_or_else(|| name.to_lowercase()))
     }
 
     fn transaction_timestamp(&self) -> i64 {
+        self.has_read_clock.store(true, Ordering::Relaxed);
         self.transaction_time.load(Ordering::Relaxed)
     }
 
@@ -218,7 +261,7 @@ impl SessionFacts for Shared {
 
     fn object_name(&self, kind: u32, oid: u32) -> Option<String> {
         let catalog = self.catalog.lock().clone();
-        match kind {
+        let name = match kind {
             oid::REGTYPE if catalog.types.contains_key(&oid) => self.user_type_name(&catalog, oid),
             oid::REGCLASS | oid::REGTYPE => self.relation_name(&catalog, oid),
             oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_ident(&schema.name)),
@@ -226,7 +269,8 @@ impl SessionFacts for Shared {
             oid::REGPROC => Some(signature::name(&catalog, self, catalog.routines.get(&oid)?)),
             oid::REGPROCEDURE => Some(signature::signature(&catalog, self, catalog.routines.get(&oid)?)),
             _ => None,
-        }
+        };
+        name.map(|name| planner::types::as_session_quotes(self, name))
     }
 
     fn next_value(&self, sequence: u32) -> SqlResult<i64> {
@@ -283,31 +327,16 @@ impl SessionFacts for Shared {
     }
 
     fn catalog_call(&self, function: &str, args: &[Datum]) -> SqlResult<Datum> {
-        super::calls::call(self, function, args)
+        let prints_sql = function.starts_with("pg_get_")
+            && (function.ends_with("def") || function.starts_with("pg_get_function_") || function == "pg_get_expr");
+        Ok(match super::calls::call(self, function, args)? {
+            Datum::Text(sql) if prints_sql => Datum::text(planner::types::as_session_quotes(self, sql.to_string())),
+            answer => answer,
+        })
     }
 
     fn catalog_rows(&self, function: &str, args: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
         super::calls::rows(self, function, args)
-    }
-}
-
-/// A setting as `pg_settings` shows it: numbers in the base unit.
-fn setting_info(setting: &Setting, value: &str) -> SettingInfo {
-    let (kind, unit) = match setting.kind {
-        TableKind::Bool => ("bool", None),
-        TableKind::Integer(_, _, unit) => ("integer", value::unit_name(unit)),
-        TableKind::Real(_, _, unit) => ("real", value::unit_name(unit)),
-        TableKind::Enum(_) => ("enum", None),
-        TableKind::Text | TableKind::List | TableKind::Names => ("string", None),
-    };
-    SettingInfo {
-        name: setting.name.to_owned(),
-        value: value.to_owned(),
-        unit: unit.map(str::to_owned),
-        category: String::new(),
-        description: String::new(),
-        kind: kind.to_owned(),
-        boot_value: setting.default.to_owned(),
     }
 }
 
@@ -316,18 +345,20 @@ impl Shared {
     pub fn as_activity(&self) -> Activity {
         let identity = &self.identity;
         let now = self.activity.lock().clone();
+        let is_tracked = self.settings.lock().current().named("track_activities") == "on";
         Activity {
             pid: identity.id as i32,
             database: identity.database.clone(),
-            user: identity.user.clone(),
+            role: self.roles().authenticated,
             application: self.show("application_name").unwrap_or_default(),
             client: self.client_address(),
             backend_start: identity.started,
-            transaction_start: now.transaction_start,
-            query_start: Some(now.query_start),
+            transaction_start: now.transaction_start.filter(|_| is_tracked),
+            query_start: is_tracked.then_some(now.query_start),
             state_change: now.state_change,
-            state: now.doing.words().into(),
-            query: now.query.to_string(),
+            state: if is_tracked { now.doing.words() } else { "disabled" }.into(),
+            query: if is_tracked { &*now.query } else { "" }.to_owned(),
+            encryption: now.encryption,
         }
     }
 

@@ -2,5 +2,7 @@
 
 pub mod cert;
 pub mod completions;
+pub mod http_client;
 pub mod node;
+pub mod recover;
 pub mod shard;

@@ -1,18 +1,15 @@
 //! `cambium node`: the cluster's nodes, asked of and told to any of them over its HTTP port.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
 use clap::{Args, Subcommand};
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1;
-use hyper::{Method, Request, StatusCode, header};
-use hyper_util::rt::TokioIo;
+use hyper::Method;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 
-/// How long an answer may take.
-const TIMEOUT: Duration = Duration::from_secs(20);
+pub use super::http_client::Asked;
+
 /// Time between two looks at a node that is being emptied.
 const LOOK: Duration = Duration::from_secs(1);
 /// After so many looks at which nothing has gone and nothing moves, people are told why.
@@ -37,14 +34,6 @@ pub enum NodeTool {
     Activate(Order),
     /// Moves everything away from a node, which then leaves for ever.
     Decommission(Order),
-}
-
-/// Whom to ask.
-#[derive(Debug, Args)]
-pub struct Asked {
-    /// HTTP port of any node of the cluster; changes are taken on the node's own machine only.
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8080")]
-    http: String,
 }
 
 /// What to tell which nodes.
@@ -104,7 +93,7 @@ impl Order {
     async fn give_to(&self, id: u64, method: Method, path: &str, what: &str) -> Result<()> {
         let node = format!("/admin/nodes/{id}");
         let mut now = self.asked.ask(method, &format!("{node}{path}"), "").await?;
-        let (mut said, mut looks) = (None, 0);
+        let (mut said, mut looks, mut named) = (None, 0, BTreeSet::new());
         while !self.no_wait && !is_done(&now, what) {
             let count = now[count_of(what)].as_u64();
             if said != Some(count) {
@@ -112,6 +101,12 @@ impl Order {
                 (said, looks) = (Some(count), 0);
             }
             looks += 1;
+            if looks == VAIN_LOOKS {
+                self.name_blockers(id, &mut named).await?;
+            }
+            if looks == VAIN_LOOKS && what == "leaders" {
+                looks = 0;
+            }
             if looks == VAIN_LOOKS && what == "replicas" {
                 let is_moving = self.asked.get("/admin/moves").await? != json!([]);
                 if is_moving {
@@ -124,6 +119,20 @@ impl Order {
             now = self.asked.get(&node).await?;
         }
         println!("node {id} is {}", text(&now["state"]));
+        Ok(())
+    }
+
+    /// Prints the transactions that keep a node the leader of a shard, unless that line was printed before.
+    async fn name_blockers(&self, id: u64, named: &mut BTreeSet<String>) -> Result<()> {
+        let shards = self.asked.get("/admin/shards").await?;
+        for shard in shards.as_array().into_iter().flatten() {
+            if let Some(blockers) = shard["waiting_for"].as_str().filter(|_| shard["leader"] == id) {
+                let line = format!("shard {} waits for {blockers}", shard["shard"]);
+                if named.insert(line.clone()) {
+                    println!("{line}");
+                }
+            }
+        }
         Ok(())
     }
 }
@@ -144,53 +153,10 @@ fn is_done(node: &Value, what: &str) -> bool {
     }
 }
 
-impl Asked {
-    pub(super) async fn get(&self, path: &str) -> Result<Value> {
-        self.ask(Method::GET, path, "").await
-    }
-
-    pub(super) async fn ask(&self, method: Method, path: &str, body: &str) -> Result<Value> {
-        let asked = async {
-            let stream = TcpStream::connect(&self.http).await?;
-            let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-            // Ends with the answer; an error of it is the request's.
-            tokio::spawn(connection);
-            let request = Request::builder()
-                .method(method)
-                .uri(path)
-                .header(header::HOST, &self.http)
-                .header(header::CONTENT_TYPE, "application/json")
-                .body(Full::new(bytes::Bytes::copy_from_slice(body.as_bytes())))?;
-            let answer = sender.send_request(request).await?;
-            let status = answer.status();
-            let body = answer.into_body().collect().await?.to_bytes();
-            anyhow::Ok((status, body))
-        };
-        let silent = || {
-            format!(
-                "no node answers at {}; name the HTTP port of one with --http HOST:PORT",
-                self.http
-            )
-        };
-        let (status, body) = tokio::time::timeout(TIMEOUT, asked)
-            .await
-            .with_context(silent)?
-            .with_context(silent)?;
-        let value: Value = serde_json::from_slice(&body).unwrap_or_default();
-        if status != StatusCode::OK {
-            // Where several orders were given, each has an answer.
-            let reason = value["error"].as_str().or_else(|| value[0]["error"].as_str());
-            let reason = reason.map_or_else(|| status.to_string(), str::to_owned);
-            bail!("{reason}");
-        }
-        Ok(value)
-    }
-}
-
 /// Heading, and where the value is.
 pub(super) type Column = (&'static str, &'static str);
 
-const NODE_COLUMNS: [Column; 10] = [
+const NODE_COLUMNS: [Column; 13] = [
     ("node", "/id"),
     ("state", "/state"),
     ("alive", "/is_alive"),
@@ -201,6 +167,9 @@ const NODE_COLUMNS: [Column; 10] = [
     ("sql", "/addresses/sql"),
     ("http", "/addresses/http"),
     ("version", "/version"),
+    ("cluster version", "/versions/cluster_version"),
+    ("protocol", "/versions/protocol_max"),
+    ("held", "/versions/held_version"),
 ];
 
 const REPLICA_COLUMNS: [Column; 5] = [

@@ -36,13 +36,14 @@ pub enum ShardTool {
     },
 }
 
-const COLUMNS: [Column; 6] = [
+const COLUMNS: [Column; 7] = [
     ("shard", "/shard"),
     ("health", "/health"),
     ("leader", "/leader"),
     ("voters", "/voters"),
     ("wanted", "/wanted"),
     ("split into", "/split_into"),
+    ("waiting for", "/waiting_for"),
 ];
 
 /// Does it.
@@ -64,5 +65,6 @@ pub async fn run(tool: &ShardTool) -> Result<()> {
     let orders = serde_json::to_string(&[order])?;
     asked.ask(Method::POST, "/admin/orders", &orders).await?;
     println!("it has begun; SELECT * FROM cambium.moves shows how far it is");
+    println!("it waits for open transactions on the shard; `cambium shard list` names them");
     Ok(())
 }

@@ -3,14 +3,17 @@
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::Message;
 use pgwire::messages::data::ParameterDescription;
-use pgwire::messages::response::NotificationResponse;
-use pgwire::messages::startup::{Authentication, ParameterStatus};
+use pgwire::messages::startup::Authentication;
+use planner::types::encoding::Encoding;
 use planner::{Severity, SqlError};
 
 use super::report;
 
 /// Bytes after which the buffer is written out before the next row.
 pub const FLUSH_SIZE: usize = 64 * 1024;
+
+/// A larger buffer is freed once it is written out.
+const KEPT_SIZE_MAX: usize = 1 << 20;
 
 /// Where a statement's output began, so that it can be taken back while nothing was written out (a server-side retry).
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +27,9 @@ pub struct Mark {
 pub struct Output {
     buffer: BytesMut,
     written_count: u64,
+    is_due: bool,
+    /// The client's encoding, which text is converted to.
+    pub encoding: Encoding,
 }
 
 impl Output {
@@ -34,8 +40,18 @@ impl Output {
 
     /// Forgets what was written. Outstanding marks can no longer be taken back to.
     pub fn clear(&mut self) {
+        // An idle session must not keep the memory of the largest row that it ever sent.
+        if self.buffer.capacity() > KEPT_SIZE_MAX {
+            self.buffer = BytesMut::new();
+        }
         self.buffer.clear();
         self.written_count += 1;
+        self.is_due = false;
+    }
+
+    /// Whether it holds a message that is sent without waiting for Flush: ReadyForQuery, an error or a notice.
+    pub fn is_due(&self) -> bool {
+        self.is_due
     }
 
     /// Whether the buffer should be written out.
@@ -94,6 +110,7 @@ impl Output {
     /// ReadyForQuery.
     pub fn ready(&mut self, status: u8) {
         self.message(b'Z', |buffer| buffer.put_u8(status));
+        self.is_due = true;
     }
 
     /// CommandComplete.
@@ -155,7 +172,11 @@ impl Output {
 
     /// ParameterStatus.
     pub fn parameter_status(&mut self, name: &str, value: &str) {
-        self.encode(&ParameterStatus::new(name.to_owned(), value.to_owned()));
+        let value = self.encoding.encode_lossy(value);
+        self.message(b'S', |buffer| {
+            put_text(buffer, name);
+            put_text(buffer, &value);
+        });
     }
 
     /// BackendKeyData with the four-byte secret of protocol 3.0.
@@ -177,16 +198,18 @@ impl Output {
 
     /// NotificationResponse.
     pub fn notification(&mut self, session: u32, channel: &str, payload: &str) {
-        self.encode(&NotificationResponse::new(
-            session as i32,
-            channel.to_owned(),
-            payload.to_owned(),
-        ));
+        let (channel, payload) = (self.encoding.encode_lossy(channel), self.encoding.encode_lossy(payload));
+        self.message(b'A', |buffer| {
+            buffer.put_u32(session);
+            put_text(buffer, &channel);
+            put_text(buffer, &payload);
+        });
     }
 
     /// ErrorResponse or NoticeResponse.
     pub fn report(&mut self, report: &SqlError, severity: Severity) {
-        report::encode(report, severity, &mut self.buffer);
+        report::encode(report, severity, self);
+        self.is_due = true;
     }
 
     /// CopyInResponse (`G`) or CopyOutResponse (`H`), the same format for every column.
@@ -210,8 +233,8 @@ impl Output {
 }
 
 /// Appends a string and its zero byte.
-pub fn put_text(buffer: &mut BytesMut, text: &str) {
-    buffer.put_slice(text.as_bytes());
+pub fn put_text(buffer: &mut BytesMut, text: impl AsRef<[u8]>) {
+    buffer.put_slice(text.as_ref());
     buffer.put_u8(0);
 }
 

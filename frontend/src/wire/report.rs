@@ -1,9 +1,9 @@
 //! Report: errors and notices as protocol fields.
 
-use bytes::BytesMut;
-use pgwire::messages::Message as _;
-use pgwire::messages::response::{ErrorResponse, NoticeResponse};
+use bytes::BufMut;
 use planner::{Severity, SqlError};
+
+use super::output::{Output, put_text};
 
 /// PostgreSQL's word for a severity.
 fn word(severity: Severity) -> &'static str {
@@ -19,15 +19,25 @@ fn word(severity: Severity) -> &'static str {
 }
 
 /// Appends an ErrorResponse, or a NoticeResponse below ERROR.
-pub fn encode(report: &SqlError, severity: Severity, buffer: &mut BytesMut) {
-    let fields = fields(report, severity);
-    let result = match severity {
-        Severity::Error | Severity::Fatal => ErrorResponse::new(fields).encode(buffer),
-        Severity::Debug | Severity::Log | Severity::Info | Severity::Notice | Severity::Warning => {
-            NoticeResponse::new(fields).encode(buffer)
+///
+/// An ERROR that the client's encoding cannot express is replaced by 22P05, as in PostgreSQL. Other reports cannot fail a
+/// statement any more, and get question marks.
+pub fn encode(report: &SqlError, severity: Severity, output: &mut Output) {
+    let encoding = output.encoding;
+    let mut sent = fields(report, severity);
+    if severity == Severity::Error
+        && let Some(error) = sent.iter().find_map(|(_, text)| encoding.encode(text).err())
+    {
+        sent = fields(&error, severity);
+    }
+    let tag = if severity >= Severity::Error { b'E' } else { b'N' };
+    output.message(tag, |buffer| {
+        for (tag, text) in &sent {
+            buffer.put_u8(*tag);
+            put_text(buffer, encoding.encode_lossy(text));
         }
-    };
-    debug_assert!(result.is_ok(), "reports are far below the message limit");
+        buffer.put_u8(0);
+    });
 }
 
 fn fields(report: &SqlError, severity: Severity) -> Vec<(u8, String)> {
@@ -67,8 +77,9 @@ mod tests {
             .detail("Key (id)=(1) already exists.")
             .at(Some(7))
             .object(|object| object.constraint = Some("t_pkey".into()));
-        let mut buffer = BytesMut::new();
-        encode(&error, Severity::Error, &mut buffer);
+        let mut output = Output::default();
+        encode(&error, Severity::Error, &mut output);
+        let buffer = output.pending();
         let text = String::from_utf8_lossy(&buffer[5..]).into_owned();
         assert_eq!(buffer[0], b'E');
         for field in [

@@ -177,7 +177,12 @@ impl Client {
 
     /// The answer up to ReadyForQuery, as `tag text` lines without row descriptions.
     pub async fn answer(&mut self) -> Vec<String> {
-        lines(&self.until(b'Z').await)
+        let messages = self.until(b'Z').await;
+        // The lines have only codes. This is shown if the test fails.
+        for error in messages.iter().filter(|message| message.tag == 'E') {
+            eprintln!("error: {:?}, {:?}", error.field(b'M'), error.field(b'D'));
+        }
+        lines(&messages)
     }
 }
 
@@ -201,4 +206,30 @@ pub fn extended(text: &str) -> Vec<u8> {
         frame(b'E', b"\0\0\0\0\0"),
     ]
     .concat()
+}
+
+/// Parse, with the types of parameters.
+pub fn parse(name: &str, text: &[u8], types: &[u32]) -> Vec<u8> {
+    let mut body = [name.as_bytes(), b"\0", text, b"\0"].concat();
+    body.extend((types.len() as u16).to_be_bytes());
+    body.extend(types.iter().flat_map(|oid| oid.to_be_bytes()));
+    frame(b'P', &body)
+}
+
+/// Bind, with one format for all parameters and columns.
+pub fn bind(portal: &str, statement: &str, values: &[Option<&[u8]>], format: u8) -> Vec<u8> {
+    let mut body = format!("{portal}\0{statement}\0").into_bytes();
+    body.extend([0, 1, 0, format]);
+    body.extend((values.len() as u16).to_be_bytes());
+    for value in values {
+        body.extend(value.map_or(-1, |bytes| bytes.len() as i32).to_be_bytes());
+        body.extend(value.unwrap_or_default());
+    }
+    body.extend([0, 1, 0, format]);
+    frame(b'B', &body)
+}
+
+/// Execute; a limit of 0 asks for all rows.
+pub fn execute(portal: &str, row_limit: u32) -> Vec<u8> {
+    frame(b'E', &[portal.as_bytes(), b"\0", &row_limit.to_be_bytes()].concat())
 }

@@ -315,7 +315,7 @@ async fn temporary_tables_are_the_sessions_own_and_go_with_their_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_scans_and_sizes_are_right_wherever_the_shards_are() {
-    let nodes = Nodes::start().await;
+    let nodes = Nodes::start_patient().await;
     let [mut a, mut b, mut c] = nodes.connect_all().await;
     ok(&mut a, "create table t (id int primary key, v int, t text)").await;
     ok(

@@ -19,8 +19,9 @@ use planner::SqlState;
 use planner::statement::Planner;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-use txn::NodeConfig;
+use txn::network::lobby::Lobby;
 use txn::node::ClusterConfig;
+use txn::{NodeConfig, Timing};
 
 use crate::client::Client;
 
@@ -39,9 +40,21 @@ pub struct Nodes {
 
 impl Nodes {
     pub async fn start() -> Nodes {
+        Nodes::start_with(Timing::default()).await
+    }
+
+    /// For bulk work. Unlike a server, these nodes run Raft on the test's few threads, where such work delays heartbeats.
+    pub async fn start_patient() -> Nodes {
+        let [heartbeat, min, max] = [150, 1000, 8000].map(Duration::from_millis);
+        Nodes::start_with(Timing::new(heartbeat, min, max).unwrap()).await
+    }
+
+    async fn start_with(timing: Timing) -> Nodes {
         let network = LocalTransport::new();
         let voters: BTreeSet<u64> = [1, 2, 3].into();
-        let opened = voters.iter().map(|node| open(*node, voters.clone(), network.clone()));
+        let opened = voters
+            .iter()
+            .map(|node| open(*node, voters.clone(), network.clone(), timing));
         let nodes = Nodes {
             nodes: futures::future::join_all(opened).await,
             network,
@@ -102,7 +115,7 @@ impl Nodes {
     }
 }
 
-async fn open(node: u64, voters: BTreeSet<u64>, network: Arc<LocalTransport>) -> Served {
+async fn open(node: u64, voters: BTreeSet<u64>, network: Arc<LocalTransport>, timing: Timing) -> Served {
     let directory = tempfile::tempdir().unwrap();
     let connected = network.clone();
     let cluster = ClusterConfig {
@@ -114,6 +127,7 @@ async fn open(node: u64, voters: BTreeSet<u64>, network: Arc<LocalTransport>) ->
     let config = NodeConfig {
         data: directory.path().join("data"),
         shard_count: 3,
+        timing,
         cluster: Some(cluster),
         ..NodeConfig::default()
     };
@@ -129,14 +143,17 @@ async fn open(node: u64, voters: BTreeSet<u64>, network: Arc<LocalTransport>) ->
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let sql = listener.local_addr().unwrap();
     let server = Arc::new(Server {
+        authentication_timeout: tests::PATIENCE,
         services: services.clone(),
         authentication: Authentication::Trust,
         tls: None,
     });
     let accepting = tokio::spawn(async move {
-        while let Ok((stream, peer)) = listener.accept().await {
+        let lobby = Lobby::new(listener, 100, tests::PATIENCE, tests::PATIENCE);
+        loop {
+            let (stream, peer, seat) = lobby.accept().await;
             stream.set_nodelay(true).unwrap();
-            tokio::spawn(frontend::connection::serve(stream, (peer, sql), server.clone()));
+            tokio::spawn(frontend::connection::serve(stream, (peer, sql), seat, server.clone()));
         }
     });
     Served {

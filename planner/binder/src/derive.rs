@@ -40,12 +40,10 @@ pub enum PathWriteKind {
 }
 
 impl PathWrite {
-    /// A path that covers whatever the write may change, whatever the document holds: where a step may be a position, or what
-    /// follows may shift, the container.
+    /// The path that the write names, cut before the first step that may be an array position. A document of another shape
+    /// can make the write wider: [`resolve`] tells.
     pub fn reach(&self, column: u16) -> Path {
-        let moves_others = matches!(self.kind, PathWriteKind::Shift | PathWriteKind::Member);
-        let steps = &self.steps[..self.steps.len() - usize::from(moves_others)];
-        let names = steps.iter().take_while(|step| step.parse::<i64>().is_err());
+        let names = self.steps.iter().take_while(|step| !is_position(step));
         Path {
             column,
             steps: names.map(|step| Step::Member(step.as_str().into())).collect(),
@@ -99,17 +97,7 @@ pub fn minimal(mut paths: Vec<Path>) -> Vec<Path> {
 pub fn covers(above: &Path, path: &Path) -> bool {
     above.column == path.column
         && above.steps.len() <= path.steps.len()
-        && above.steps.iter().zip(&path.steps).all(|(a, b)| same_name(a, b))
-}
-
-/// `Member("3")` and `Element(3)` are one lock name.
-fn same_name(a: &Step, b: &Step) -> bool {
-    match (a, b) {
-        (Step::Member(member), Step::Element(element)) | (Step::Element(element), Step::Member(member)) => {
-            member.parse() == Ok(*element)
-        }
-        (a, b) => a == b,
-    }
+        && above.steps.iter().zip(&path.steps).all(|(a, b)| a.same_name(b))
 }
 
 fn collect_reads(expr: &Expr, target: Target<'_>, paths: &mut Vec<Path>) {
@@ -206,12 +194,16 @@ fn descend(mut place: Place, steps: &[String]) -> Place {
     place
 }
 
-/// The lock name of a step; `None` for a negative position, which has none.
+/// The lock name of a step. A position has none if it is negative, or is not spelled the usual way: `01` and `1` are one
+/// element of an array, but two members of an object.
 pub fn step(text: &str) -> Option<Step> {
-    if text.starts_with('-') && text[1..].parse::<u32>().is_ok() {
-        return None;
-    }
-    Some(Step::Member(text.into()))
+    let step = Step::Member(text.into());
+    (!is_position(text) || step.element().is_some()).then_some(step)
+}
+
+/// Whether a step of a path would be a position in an array.
+pub fn is_position(text: &str) -> bool {
+    text.trim_start().parse::<i64>().is_ok()
 }
 
 /// A constant path argument of a path function, as texts.
@@ -357,9 +349,8 @@ pub fn resolve(document: JsonRef<'_>, write: &PathWrite) -> Vec<Step> {
             resolved.push(Step::Member(text.as_str().into()));
             current.get(text)
         } else if current.is_array() {
-            let position = text
-                .parse::<u32>()
-                .ok()
+            let position = Step::from_text(text)
+                .element()
                 .filter(|position| (*position as usize) < current.len());
             let is_shift = is_last && write.kind == PathWriteKind::Shift;
             match position {
@@ -444,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_reaches_as_far_as_the_document_may_make_it() {
+    fn a_write_reaches_up_to_its_first_position() {
         let write = |steps: &[&str], kind| PathWrite {
             steps: steps.iter().map(|step| (*step).to_owned()).collect(),
             kind,
@@ -455,8 +446,9 @@ mod tests {
             path(2, &["a"])
         );
         assert_eq!(write(&["-1"], PathWriteKind::Set).reach(2), path(2, &[]));
-        assert_eq!(write(&["a", "b"], PathWriteKind::Shift).reach(2), path(2, &["a"]));
-        assert_eq!(write(&["a"], PathWriteKind::Member).reach(2), path(2, &[]));
+        assert_eq!(write(&["a", "b"], PathWriteKind::Shift).reach(2), path(2, &["a", "b"]));
+        assert_eq!(write(&["a", " 01"], PathWriteKind::Shift).reach(2), path(2, &["a"]));
+        assert_eq!(write(&["a"], PathWriteKind::Member).reach(2), path(2, &["a"]));
     }
 
     #[test]

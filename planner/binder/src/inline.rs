@@ -91,7 +91,7 @@ impl<'a> Inliner<'a> {
             return Ok(());
         }
         if let Some(value) = self.value(function, args, expr)? {
-            expr.kind = value.kind;
+            expr.kind = value.relabelled(expr.ty).kind;
         }
         Ok(())
     }
@@ -147,8 +147,17 @@ fn keeps_arguments(function: &Function, args: &[Expr], value: &Expr) -> bool {
             *count += 1;
         }
     });
-    let is_kept = |(arg, uses): (&Expr, &i32)| *uses == 1 || !(arg.is_volatile() || arg.has_subquery());
+    let is_kept =
+        |(arg, uses): (&Expr, &i32)| *uses == 1 || (!arg.is_volatile() && !arg.has_subquery() && is_small(arg));
     args.iter().zip(&uses).all(is_kept) && (!function.strict || (is_strict(value) && !uses.contains(&0)))
+}
+
+/// Whether an argument may be copied. Nested calls would otherwise grow exponentially.
+fn is_small(arg: &Expr) -> bool {
+    const NODES_MAX: usize = 32;
+    let mut count = 0;
+    for_each_expr(arg, &mut |_| count += 1);
+    count <= NODES_MAX
 }
 
 /// Whether a NULL anywhere in an expression makes all of it NULL.

@@ -5,6 +5,7 @@ use storage::Path;
 use crate::bind::Purpose;
 use crate::bound::{ColumnId, Expr};
 use crate::catalog::{Catalog, Relation};
+use crate::depth::Depth;
 use crate::eval::{Compiler, Layout, OuterScope, Program, SessionView};
 use crate::inline::inline_fully;
 use crate::{SqlError, SqlResult, SqlState, Type, derive, stored};
@@ -29,12 +30,14 @@ pub fn row_program(
     purpose: Purpose,
     target: Option<Type>,
 ) -> SqlResult<RowProgram> {
-    let mut bound = stored::expression_over(catalog, session, table, text, purpose, target)?;
-    inline_fully(&mut bound.expr, catalog, session)?;
-    let reads = derive::reads(&bound.expr, &bound.columns);
-    Ok(RowProgram {
-        program: compile(&bound.expr, &row_layout(table, &bound.columns))?,
-        reads,
+    Depth::of_definition(text).run(|| {
+        let mut bound = stored::expression_over(catalog, session, table, text, purpose, target)?;
+        inline_fully(&mut bound.expr, catalog, session)?;
+        let reads = derive::reads(&bound.expr, &bound.columns);
+        Ok(RowProgram {
+            program: compile(&bound.expr, &row_layout(table, &bound.columns))?,
+            reads,
+        })
     })
 }
 

@@ -4,8 +4,6 @@ use std::sync::{Arc, LazyLock};
 
 use arrow::record_batch::RecordBatch;
 use async_trait::async_trait;
-use datafusion::execution::memory_pool::GreedyMemoryPool;
-use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::prelude::SessionConfig;
 use futures::StreamExt;
@@ -16,9 +14,11 @@ use crate::SqlResult;
 use crate::exchange::Exchange;
 use crate::form::Form;
 use crate::lower::{Leaf, Lowering, inward, is_columnar, row_plan};
+use crate::memory::{RunPool, batch_bytes_max, is_outgrown};
 pub use crate::relational::adaptive::AdaptivePlan;
 use crate::relational::adaptive::{Begun, ColumnarEngine, Source, collect_scans};
 use crate::relational::batch::{BATCH_ROWS, Batch};
+use crate::relational::memory::WORK_BYTES_DEFAULT;
 use crate::relational::operators::aggregate::AggregatePlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::sort::SortPlan;
@@ -29,7 +29,7 @@ use crate::rows::{ARROW_ROWS, to_rows};
 use crate::sample::Sample;
 use crate::scan::{parts, shares};
 use crate::stage::{SharedScan, Site};
-use crate::turns::{Running, run};
+use crate::turns::{Running, hand_on};
 
 /// Rows of any one scan from which on the columnar engine runs.
 const COLUMNAR_ROWS_MIN: usize = 8192;
@@ -42,9 +42,6 @@ const LOOKUP_ROWS_MAX: usize = 256;
 
 /// Rows that can be read as columns in the time that one takes by itself.
 const COLUMNAR_ADVANTAGE: usize = 6;
-
-/// Memory for all columnar queries of the process.
-const POOL_BYTES: usize = 2 << 30;
 
 /// The scans below the part of a plan that DataFusion would compute whose order makes no difference to the result.
 fn collect_unordered(plan: &Arc<dyn Plan>, mut is_unordered: bool, scans: &mut Vec<Arc<dyn Plan>>) {
@@ -89,7 +86,38 @@ struct Adaptive {
 enum Engine {
     Undecided,
     Rows(Box<dyn Operator>),
-    Columns(Batches, Arc<[Form]>, Batch),
+    Columns(Columns),
+}
+
+/// A run of the columnar engine.
+struct Columns {
+    batches: Batches,
+    forms: Arc<[Form]>,
+    pool: Arc<RunPool>,
+    /// Rows that were computed and not yet given.
+    rest: Batch,
+    has_given_rows: bool,
+}
+
+impl Columns {
+    async fn next(&mut self, rows_max: usize, runtime: &Runtime) -> SqlResult<Option<Batch>> {
+        while self.rest.is_empty() {
+            runtime.breathe().await?;
+            let next = tokio::select! {
+                biased;
+                () = runtime.cancel.cancelled() => return Err(cancelled()),
+                next = self.batches.next() => next?,
+            };
+            match next {
+                Some(batch) => self.rest = to_rows(&batch, &self.forms),
+                None => return Ok(None),
+            }
+        }
+        self.has_given_rows = true;
+        self.pool.finish();
+        let later = self.rest.split_off(rows_max);
+        Ok(Some(std::mem::replace(&mut self.rest, later)))
+    }
 }
 
 /// Where the columnar engine computes.
@@ -113,28 +141,44 @@ impl Batches {
 impl Operator for Adaptive {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
         if let Engine::Undecided = self.engine {
-            self.engine = decide(&self.plan, &self.runtime, &self.frame).await?;
-        }
-        match &mut self.engine {
-            Engine::Undecided => Ok(None),
-            Engine::Rows(operator) => operator.next(rows_max).await,
-            Engine::Columns(batches, forms, rest) => {
-                while rest.is_empty() {
-                    self.runtime.breathe().await?;
-                    let next = tokio::select! {
-                        biased;
-                        () = self.runtime.cancel.cancelled() => return Err(cancelled()),
-                        next = batches.next() => next?,
-                    };
-                    match next {
-                        Some(batch) => *rest = to_rows(&batch, forms),
-                        None => return Ok(None),
-                    }
-                }
-                let later = rest.split_off(rows_max);
-                Ok(Some(std::mem::replace(rest, later)))
+            match decide(&self.plan, &self.runtime, &self.frame).await {
+                // Sampling a scan evaluates expressions too.
+                Err(error) if is_outgrown(&error) => self.fall_back()?,
+                engine => self.engine = engine?,
             }
         }
+        loop {
+            match &mut self.engine {
+                Engine::Undecided => return Ok(None),
+                Engine::Rows(operator) => return operator.next(rows_max).await,
+                Engine::Columns(columns) => match columns.next(rows_max, &self.runtime).await {
+                    Err(error) if is_outgrown(&error) && !columns.has_given_rows => self.fall_back()?,
+                    next => return next,
+                },
+            }
+        }
+    }
+}
+
+impl Adaptive {
+    /// Starts the plan again in the row engine.
+    fn fall_back(&mut self) -> SqlResult<()> {
+        self.engine = Engine::Undecided;
+        if let Some(measure) = &self.plan.measure {
+            measure.fall_back();
+            let mut plans = self.plan.rows.inputs();
+            while let Some(plan) = plans.pop() {
+                if let Some(node) = plan.described() {
+                    node.measure.fall_back();
+                    node.measure.restart();
+                }
+                plans.extend(plan.inputs());
+            }
+        }
+        let mut frame = self.frame.clone();
+        frame.begun = Some(Arc::default());
+        self.engine = Engine::Rows(self.plan.rows.clone().open(&self.runtime, &frame)?);
+        Ok(())
     }
 }
 
@@ -144,6 +188,14 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
     collect_scans(&plan.rows, false, &mut scans);
     collect_unordered(&plan.rows, false, &mut unordered);
     let mut begun: Vec<(Arc<dyn Plan>, Begun)> = Vec::with_capacity(scans.len());
+    match runtime.session.setting("cambium.engine").as_deref() {
+        Some("row") => scans.clear(),
+        Some("columnar") => {
+            plan.measure.iter().for_each(|measure| measure.set_columnar());
+            return columns(plan, runtime, frame, begun, unordered).await;
+        }
+        Some(_) | None => {}
+    }
     // If few rows come from the first scan, what can be looked up is not read.
     let mut looks_up = false;
     for (position, Source { scan, has_lookup }) in scans.iter().enumerate() {
@@ -166,6 +218,10 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
             }
         };
         if is_large {
+            // Fewer rows have filled the bytes of a batch: they are too wide for columns.
+            if count < COLUMNAR_ROWS_MIN {
+                break;
+            }
             if looks_up && !is_read_sooner(&scans, runtime, frame).await? {
                 break;
             }
@@ -240,6 +296,12 @@ async fn columns(
             true => None,
             false => parts(&scan, runtime, frame).await?,
         };
+        // The row engine counts the scans that it has begun, or will read.
+        let is_counted =
+            begun.iter().any(|(known, _)| Arc::ptr_eq(known, &scan)) || (parts.is_none() && shares.is_none());
+        if let Some(scan) = scan.as_any().downcast_ref::<ScanPlan>().filter(|_| !is_counted) {
+            scan.count_scan(&*runtime.session);
+        }
         if let Some(shares) = shares {
             // Without replicas here the rows come from other nodes anyway.
             let is_large = match &parts {
@@ -286,11 +348,21 @@ async fn columns(
         exchange,
     }
     .lower(&plan.rows)?;
+    let pool = RunPool::new(runtime.budget.work_bytes());
+    let task = context_in(&pool, CONFIG.clone());
     let batches = match is_apart {
-        true => Batches::Apart(Running::start(|batches| run(exec, batches))),
-        false => Batches::Here(exec.execute(0, task_context()).map_err(inward)?),
+        true => Batches::Apart(Running::start(|batches| async move {
+            hand_on(exec.execute(0, task).map_err(inward)?, batches).await
+        })),
+        false => Batches::Here(exec.execute(0, task).map_err(inward)?),
     };
-    Ok(Engine::Columns(batches, forms, Batch::default()))
+    Ok(Engine::Columns(Columns {
+        batches,
+        forms,
+        pool,
+        rest: Batch::default(),
+        has_given_rows: false,
+    }))
 }
 
 /// The nodes that are to exchange rows for a plan, if that pays and all its rows can be read there.
@@ -319,7 +391,7 @@ async fn has_many(parts: &[ShardRows], rows_min: usize) -> bool {
 async fn begin(scan: &Arc<dyn Plan>, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Begun> {
     let mut operator = scan.clone().open(runtime, frame)?;
     let mut rows = Batch::new(scan.layout().width());
-    while rows.len() < COLUMNAR_ROWS_MIN {
+    while rows.len() < COLUMNAR_ROWS_MIN && rows.estimated_size() < batch_bytes_max() {
         match operator.next(BATCH_ROWS).await? {
             Some(batch) => rows.append(batch),
             None => return Ok(Begun { rows, rest: None }),
@@ -332,9 +404,10 @@ async fn begin(scan: &Arc<dyn Plan>, runtime: &Arc<Runtime>, frame: &Frame) -> S
     })
 }
 
-/// What DataFusion's plans run in.
+static CONFIG: LazyLock<SessionConfig> = LazyLock::new(session_config);
+
+/// What a node's share of a distributed plan runs in.
 pub(crate) fn task_context() -> Arc<TaskContext> {
-    static CONFIG: LazyLock<SessionConfig> = LazyLock::new(session_config);
     context_with(CONFIG.clone())
 }
 
@@ -347,13 +420,10 @@ pub(crate) fn session_config() -> SessionConfig {
 
 /// As [`task_context`], with other settings.
 pub(crate) fn context_with(config: SessionConfig) -> Arc<TaskContext> {
-    static RUNTIME: LazyLock<Arc<RuntimeEnv>> = LazyLock::new(|| {
-        let builder = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(GreedyMemoryPool::new(POOL_BYTES)));
-        builder.build_arc().unwrap_or_default()
-    });
-    Arc::new(
-        TaskContext::default()
-            .with_session_config(config)
-            .with_runtime(RUNTIME.clone()),
-    )
+    context_in(&RunPool::new(WORK_BYTES_DEFAULT), config)
+}
+
+fn context_in(pool: &Arc<RunPool>, config: SessionConfig) -> Arc<TaskContext> {
+    let context = TaskContext::default().with_session_config(config);
+    Arc::new(context.with_runtime(pool.environment()))
 }

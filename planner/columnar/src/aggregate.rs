@@ -313,7 +313,7 @@ impl GroupsAccumulator for Groups {
                 let reader = Reader::new(&values[0], self.args[0]);
                 for_each_row(group_indices, opt_filter, |row, group| {
                     if firsts[group].is_none() {
-                        firsts[group] = Some(reader.get(row));
+                        self.bytes += firsts[group].insert(reader.get(row)).size();
                     }
                     Ok(())
                 })
@@ -394,7 +394,10 @@ impl GroupsAccumulator for Groups {
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
         if !self.is_parted {
             // Asked for when an aggregation would spill: our accumulators keep values that have no form on disk.
-            return Err(outward(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")));
+            return Err(outward(crate::memory::outgrown()));
+        }
+        if matches!(emit_to, EmitTo::All) {
+            self.bytes = 0;
         }
         let stored = |value: &Datum| {
             let mut bytes = Vec::new();
@@ -477,7 +480,7 @@ impl GroupsAccumulator for Groups {
                 firsts.resize(total_num_groups, None);
                 for (group, part) in parts {
                     if firsts[group].is_none() {
-                        firsts[group] = Some(value(part)?);
+                        self.bytes += firsts[group].insert(value(part)?).size();
                     }
                 }
             }

@@ -454,6 +454,9 @@ mod tests {
         ];
         let alone = keys.iter().map(|key| place(from_ref(key), Yield::Key));
         let places: Vec<usize> = alone.chain([place(&keys, Yield::Key)]).collect();
-        assert_eq!(places, PLACES, "nodes with another hash lose rows: raise PROTOCOL");
+        assert_eq!(
+            places, PLACES,
+            "nodes with another hash lose rows: gate the new one by the cluster version"
+        );
     }
 }

@@ -4,7 +4,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef};
+use arrow::array::{Array, ArrayRef, BooleanArray};
+use arrow::buffer::BooleanBuffer;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
@@ -14,8 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::eval::Program;
 use crate::form::{Form, key_array, key_data_type};
+use crate::memory::check_width;
 pub(crate) use crate::relational::run_context::RunContext;
-use crate::vector::Vectors;
+use crate::vector::{Vectors, outward};
 
 /// What an expression gives of a program's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +28,8 @@ pub(crate) enum Yield {
     Key,
     /// As `Key`, for integers or floats of different widths that are compared with each other.
     Widened,
+    /// True for every row, after a [check of their width](check_width). The program is not run.
+    Narrow,
 }
 
 /// A program over batches of known forms.
@@ -77,16 +81,19 @@ impl ProgramExpr {
             rows: batch.num_rows(),
             context,
         };
-        let array = vectors.array(&self.program, self.form)?;
         Ok(match self.gives {
-            Yield::Value => array,
-            Yield::Key | Yield::Widened => key_array(&array, self.form),
+            Yield::Value => vectors.array(&self.program, self.form)?,
+            Yield::Key | Yield::Widened => key_array(&vectors.array(&self.program, self.form)?, self.form),
+            Yield::Narrow => {
+                check_width(batch.columns()).map_err(outward)?;
+                Arc::new(BooleanArray::new(BooleanBuffer::new_set(batch.num_rows()), None))
+            }
         })
     }
 
     fn output(&self) -> DataType {
         match self.gives {
-            Yield::Value => self.form.data_type(),
+            Yield::Value | Yield::Narrow => self.form.data_type(),
             Yield::Key | Yield::Widened => key_data_type(self.form),
         }
     }

@@ -10,7 +10,6 @@ use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
 
-use crate::SqlResult;
 use crate::bound::JoinKind;
 use crate::eval::Program;
 use crate::expression::{ProgramExpr, RunContext, Yield};
@@ -18,7 +17,8 @@ use crate::form::Form;
 use crate::lower::inward;
 use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::rows::schema_of;
-use crate::step::{Rows, expr, form_of};
+use crate::step::{Rows, expr, filter_by, form_of};
+use crate::{SqlResult, Type};
 
 /// What has to be equal: expressions over the left and over the right rows, as arrays that are equal if the values are.
 pub(crate) type Equalities = Vec<(Arc<dyn PhysicalExpr>, Arc<dyn PhysicalExpr>)>;
@@ -67,8 +67,8 @@ pub(crate) fn join(
     let filter = filter(&plan.on, &both, left_forms.len(), context);
     let right_width = right.schema().fields().len();
     let join = HashJoinExec::try_new(
-        right,
-        left,
+        narrow(right, &right_forms, context)?,
+        narrow(left, &left_forms, context)?,
         on,
         filter,
         &kind,
@@ -96,6 +96,23 @@ pub(crate) fn join(
     });
     let columns: Vec<_> = columns.collect();
     Ok((Arc::new(ProjectionExec::try_new(columns, join).map_err(inward)?), forms))
+}
+
+/// An input that ends the run at a row which is too wide to be copied for each of its partners.
+fn narrow(
+    input: Arc<dyn ExecutionPlan>,
+    forms: &Arc<[Form]>,
+    context: &Arc<RunContext>,
+) -> SqlResult<Arc<dyn ExecutionPlan>> {
+    let is_fixed = |form: &Form| *form == Form::Bool || form.data_type().is_primitive();
+    if forms.iter().all(is_fixed) {
+        return Ok(input);
+    }
+    let always = Program::literal(storage::Datum::Bool(true), Type::BOOL);
+    filter_by(
+        ProgramExpr::new(&always, Form::Bool, forms, Yield::Narrow, context),
+        input,
+    )
 }
 
 /// Conditions beyond the equalities, over the left row followed by the right row.

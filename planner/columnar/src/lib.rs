@@ -15,7 +15,7 @@
 //! aggregations with many groups, each computes some rows: before, they send each other those that belong together (`exchange`).
 //!
 //! DataFusion's optimizer is not used: conditions, join order and projections were settled on the bound tree, and nothing
-//! may move a condition that can raise. Its memory pool bounds sorts, joins and aggregations; sorts spill to disk.
+//! may move a condition that can raise. A run that outgrows its share of the node's memory is left to the row engine (`memory`).
 
 pub mod adaptive;
 pub mod aggregate;
@@ -25,6 +25,7 @@ pub mod expression;
 pub mod form;
 mod join;
 pub mod lower;
+mod memory;
 pub mod rows;
 mod sample;
 pub mod scan;

@@ -34,9 +34,7 @@ pub(crate) fn inward(error: DataFusionError) -> SqlError {
             Some(error) => error.clone(),
             None => SqlError::new(SqlState::INTERNAL_ERROR, inner.to_string()),
         },
-        DataFusionError::ResourcesExhausted(detail) => {
-            SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").detail(detail.clone())
-        }
+        DataFusionError::ResourcesExhausted(_) => crate::memory::outgrown(),
         other => SqlError::new(SqlState::INTERNAL_ERROR, other.to_string()),
     }
 }

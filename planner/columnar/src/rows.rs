@@ -19,6 +19,7 @@ use storage::Datum;
 
 use crate::SqlResult;
 use crate::form::{ArrayBuilder, Form, Reader};
+use crate::memory::{batch_bytes_max, outgrown};
 use crate::relational::batch::{BATCH_ROWS, Batch};
 use crate::relational::plan::Operator;
 use crate::vector::outward;
@@ -135,6 +136,12 @@ impl ExecutionPlan for RowsExec {
                     (Some(batch), Some(rows)) => rows.append(batch),
                     (Some(batch), None) => rows = Some(batch),
                     (None, _) => break,
+                }
+                if rows
+                    .as_mut()
+                    .is_some_and(|rows| rows.estimated_size() > batch_bytes_max())
+                {
+                    return Err(outward(outgrown()));
                 }
             }
             match rows {

@@ -36,6 +36,7 @@ use crate::SqlResult;
 use crate::eval::{Program, portable};
 use crate::explain::node::Measure;
 use crate::form::{ArrayBuilder, Form};
+use crate::memory::batch_bytes_max;
 use crate::relational::access::Target;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::plan::Plan;
@@ -240,7 +241,11 @@ impl Reader {
             }
             Ok(())
         };
-        let is_more = part.visit(ARROW_ROWS, &mut visit)?;
+        // Storage bounds the bytes that it reads, but not the defaults that stand in for columns added later.
+        let missing = scan.columns.iter().filter_map(|(slot, _)| scan.missing.get(*slot));
+        let missing_bytes: usize = missing.map(Datum::size).sum();
+        let rows_max = (batch_bytes_max() / missing_bytes.max(1)).clamp(1, ARROW_ROWS);
+        let is_more = part.visit(rows_max, &mut visit)?;
         let batch = self.batch(rows, builders)?;
         Ok((batch, is_more))
     }

@@ -23,6 +23,7 @@ use crate::relational::accumulate::AggregateProgram;
 use crate::relational::operators::sort::KeyProgram;
 use crate::rows::schema_of;
 use crate::types::oid;
+use crate::vector::cannot_raise;
 
 /// Rows as DataFusion computes them, with the forms of their columns.
 pub(crate) type Rows = (Arc<dyn ExecutionPlan>, Arc<[Form]>);
@@ -83,6 +84,15 @@ pub(crate) fn expr(
     }
 }
 
+/// Keeps the rows for which a condition holds. Batches are not put together again, as that counts only rows and not bytes.
+pub(crate) fn filter_by(
+    condition: Arc<dyn PhysicalExpr>,
+    input: Arc<dyn ExecutionPlan>,
+) -> SqlResult<Arc<dyn ExecutionPlan>> {
+    let filter = FilterExec::try_new(condition, input).and_then(|filter| filter.with_batch_size(1));
+    Ok(Arc::new(filter.map_err(inward)?))
+}
+
 impl Step {
     /// The step over rows.
     pub(crate) fn over(&self, (input, forms): Rows, context: &Arc<RunContext>) -> SqlResult<Rows> {
@@ -91,7 +101,7 @@ impl Step {
                 let mut input = input;
                 for condition in conditions {
                     let condition = ProgramExpr::new(condition, Form::Bool, &forms, Yield::Value, context);
-                    input = Arc::new(FilterExec::try_new(condition, input).map_err(inward)?);
+                    input = filter_by(condition, input)?;
                 }
                 Ok((input, forms))
             }
@@ -240,7 +250,11 @@ impl Grouping {
         }
         for (aggregate, result) in self.aggregates.iter().zip(&self.results) {
             let mut arg_forms: Vec<Form> = aggregate.args.iter().map(|arg| form_of(arg, forms)).collect();
-            let value = |program: &Program| expr(program, forms, Yield::Value, context);
+            // DataFusion computes the arguments of a grouped aggregate for all rows, and applies FILTER afterwards.
+            let value = |program: &Program| match aggregate.filter.as_ref().filter(|_| !cannot_raise(&program.root)) {
+                Some(filter) => expr(&program.guarded_by(filter), forms, Yield::Value, context),
+                None => expr(program, forms, Yield::Value, context),
+            };
             let mut args: Vec<_> = aggregate.args.iter().map(value).collect();
             for key in &aggregate.order {
                 arg_forms.push(form_of(&key.value, forms));

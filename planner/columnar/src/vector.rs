@@ -21,6 +21,7 @@ use crate::eval::program::{Arithmetic, Call, Node};
 use crate::eval::{EvalContext, EvalState, Program};
 use crate::form::{ArrayBuilder, Form, Reader};
 use crate::functions::{CallContext, CallTypes};
+use crate::memory::ColumnRoom;
 use crate::{SqlError, SqlState};
 
 /// Values of a node for all rows of a batch.
@@ -62,8 +63,9 @@ impl Vectors<'_> {
 
     fn build(&self, form: Form, mut value: impl FnMut(usize) -> Result<Datum>) -> Result<ArrayRef> {
         let mut builder = ArrayBuilder::new(form, self.rows);
+        let mut room = ColumnRoom::new();
         for row in 0..self.rows {
-            builder.push(&value(row)?).map_err(outward)?;
+            builder.push(&room.take(value(row)?)?).map_err(outward)?;
         }
         Ok(builder.finish())
     }
@@ -128,12 +130,12 @@ impl Vectors<'_> {
             .collect();
         let mut row = vec![Datum::Null; self.columns.len()];
         let mut state = EvalState::default();
-        let mut values = Vec::with_capacity(self.rows);
+        let (mut values, mut room) = (Vec::with_capacity(self.rows), ColumnRoom::new());
         for index in 0..self.rows {
             for (slot, reader) in &readers {
                 row[*slot] = reader.get(index);
             }
-            values.push(program.eval_with(&row, &self.context, &mut state).map_err(outward)?);
+            values.push(room.take(program.eval_with(&row, &self.context, &mut state).map_err(outward)?)?);
         }
         Ok(Column::Datums(values))
     }
@@ -274,14 +276,14 @@ impl Vectors<'_> {
             session: self.context.session,
         };
         let mut row_args: Vec<Datum> = Vec::with_capacity(values.len());
-        let mut results = Vec::with_capacity(self.rows);
+        let (mut results, mut room) = (Vec::with_capacity(self.rows), ColumnRoom::new());
         for row in 0..self.rows {
             row_args.clear();
             row_args.extend(values.iter().map(|value| value.get(row)));
             if call.strict && row_args.iter().any(Datum::is_null) {
                 results.push(Datum::Null);
             } else {
-                results.push((call.body)(&mut context, &row_args).map_err(outward)?);
+                results.push(room.take((call.body)(&mut context, &row_args).map_err(outward)?)?);
             }
         }
         Ok(Column::Datums(results))
@@ -367,7 +369,7 @@ fn bools(array: BooleanArray) -> Result<Column> {
 }
 
 /// Whether evaluating a node for a row that would not have needed it is harmless.
-fn cannot_raise(node: &Node) -> bool {
+pub(crate) fn cannot_raise(node: &Node) -> bool {
     match node {
         Node::Literal(_) | Node::Parameter(_) | Node::Slot(_) | Node::Outer(_) => true,
         Node::Compare { left, right, .. } => cannot_raise(left) && cannot_raise(right),

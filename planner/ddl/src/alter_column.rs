@@ -41,7 +41,7 @@ impl Ddl<'_> {
             }
             ColumnChange::SetDefault(value) => {
                 refuse_default(column, &table.name, true)?;
-                column.default = Some(self.default_text(value));
+                column.default = Some(self.default_text(value, column.ty));
                 self.check_expressions(table)
             }
             ColumnChange::DropDefault => {

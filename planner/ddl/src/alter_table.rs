@@ -6,9 +6,10 @@ use txn::Mode;
 
 use super::Ddl;
 
+use super::create_table::check_not_system_column;
+use super::inherit_rules::{check_only, check_partitioned_foreign_key};
 use super::known_paths::{closed_by, forget_column};
 use super::names::fold;
-use super::propagate::check_only;
 use super::storage_parameters::{self, Holder};
 use crate::bind::Renaming;
 use crate::catalog::registry::Object;
@@ -18,10 +19,15 @@ use crate::parse::ddl::{
     AlterTable, AlterTableAction, ColumnChange, ColumnDef, IdentityChange, RelationClass, TableConstraint,
 };
 use crate::{SqlError, SqlResult, SqlState, stored};
-use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
     pub(super) async fn alter_table(&self, alter: &AlterTable) -> SqlResult<()> {
+        if let ([AlterTableAction::RenameTo(name)], RelationClass::Table) = (alter.actions.as_slice(), alter.class)
+            && self.find(&alter.name).is_err()
+            && let Ok((table, index)) = self.find_index(&alter.name)
+        {
+            return self.rename_index(table, index, &fold(name));
+        }
         let found = match self.find(&alter.name) {
             Ok(found) => found.clone(),
             Err(error)
@@ -42,6 +48,7 @@ impl Ddl<'_> {
         }
         self.check_owner(&found)?;
         check_class(&found, alter.class)?;
+        alter.actions.iter().try_for_each(|action| check_kind(&found, action))?;
         let mode = lock_for(&found, &alter.actions);
         if matches!(found.kind, RelationKind::Table | RelationKind::View) {
             self.lock_table(&found, mode).await?;
@@ -49,14 +56,15 @@ impl Ddl<'_> {
         if found.kind == RelationKind::Table {
             check_unused(&*self.context.session, &found, "ALTER TABLE")?;
         }
-        let is_alone = alter.only && !found.is_partitioned();
-        if is_alone && !self.catalog().children_of(found.id).is_empty() {
-            let mut operations = alter.actions.iter();
-            operations.try_for_each(|operation| check_only(&found, operation))?;
+        for operation in &alter.actions {
+            check_partitioned_foreign_key(&found, operation, alter.only)?;
+            match alter.only && !self.catalog().children_of(found.id).is_empty() {
+                true => check_only(&found, operation)?,
+                false => self.check_other_parents(&found, operation)?,
+            }
         }
         let mut table = Relation::clone(&found);
-        let mut operations: Vec<&AlterTableAction> = alter.actions.iter().collect();
-        operations.sort_by_key(|operation| pass(operation));
+        let operations = in_passes(&alter.actions);
         let first = operations.partition_point(|operation| pass(operation) < Pass::Type);
         let last = operations.partition_point(|operation| pass(operation) <= Pass::Type);
         self.alter_each(&mut table, &operations[..first]).await?;
@@ -72,7 +80,11 @@ impl Ddl<'_> {
         }
         self.check_partition_keys(&table)?;
         self.put_relation(&table)?;
-        match is_alone {
+        if alter.only && table.is_partitioned() {
+            self.check_partitions_not_null(&table)?;
+        }
+        // Partitions lose their keys with their parent's, also under ONLY.
+        match alter.only && !table.is_partitioned() {
             true => self.leave_to_children(&found, &table).await?,
             false => self.propagate(&found, &table, alter, &mut Vec::new()).await?,
         }
@@ -118,6 +130,8 @@ impl Ddl<'_> {
             AlterTableAction::AddConstraint { constraint, not_valid } => {
                 self.alter_add_constraint(table, constraint, *not_valid).await
             }
+            AlterTableAction::AddKeyUsingIndex(key) => self.add_key_using_index(table, key).await,
+            AlterTableAction::AlterConstraint { name, deferral } => Self::alter_deferral(table, &fold(name), *deferral),
             AlterTableAction::DropConstraint {
                 name,
                 if_exists,
@@ -132,10 +146,12 @@ impl Ddl<'_> {
             AlterTableAction::SetSchema(schema) => self.move_to_schema(table, &fold(schema)),
             AlterTableAction::OwnerTo(role) => self.alter_owner(table, self.new_owner_of(role)?),
             AlterTableAction::SetParameters(parameters) => {
-                storage_parameters::check(holder_of(table, "SET")?, parameters)
+                let holder = holder_of(table, "SET")?;
+                storage_parameters::check(holder, &super::granularity::set(table, parameters)?)
             }
             AlterTableAction::ResetParameters(parameters) => {
                 holder_of(table, "RESET")?;
+                super::granularity::reset(table, parameters);
                 storage_parameters::check_reset(parameters)
             }
             AlterTableAction::ClusterOn(index) => check_cluster_index(table, &fold(index)),
@@ -159,54 +175,6 @@ impl Ddl<'_> {
         })
     }
 
-    fn rename_constraint(&self, table: &mut Relation, old: &str, new: &str) -> SqlResult<()> {
-        if table.constraints.iter().any(|constraint| constraint.name == new) {
-            let message = format!("constraint \"{new}\" for relation \"{}\" already exists", table.name);
-            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
-        }
-        let constraint = table.constraints.iter_mut().find(|constraint| constraint.name == old);
-        let constraint = constraint.ok_or_else(|| missing_constraint(old, &table.name))?;
-        new.clone_into(&mut constraint.name);
-        for index in table.indexes.iter_mut().filter(|index| index.name == old) {
-            self.check_free(table.schema, new, false)?;
-            new.clone_into(&mut index.name);
-        }
-        Ok(())
-    }
-
-    async fn alter_add_constraint(
-        &self,
-        table: &mut Relation,
-        constraint: &TableConstraint,
-        not_valid: bool,
-    ) -> SqlResult<()> {
-        if let Some(column) = closed_by(constraint) {
-            let name = fold(column);
-            let at = find_column(table, &name).ok_or_else(|| {
-                let message = format!("column \"{name}\" does not exist");
-                SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-            })?;
-            return self.alter_closed(table, at, true).await;
-        }
-        let before = table.constraints.len();
-        let added = self.add_constraints(table, vec![constraint.clone()]).await;
-        added.map_err(|error| match constraint {
-            // The columns of a primary key are made NOT NULL first.
-            TableConstraint::PrimaryKey(_) => {
-                let of = format!("of relation \"{}\"", table.name);
-                error.with_message(|message| message.replace("named in key", &of))
-            }
-            _ => error,
-        })?;
-        self.check_expressions(table)?;
-        if !not_valid {
-            return self.validate_added(table, before).await;
-        }
-        let unproven = table.constraints.iter_mut().skip(before);
-        unproven.for_each(|constraint| constraint.is_unproven = true);
-        Ok(())
-    }
-
     fn alter_owner(&self, table: &mut Relation, owner: u32) -> SqlResult<()> {
         if owner != table.owner {
             self.check_unlinked(table)?;
@@ -221,29 +189,19 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn alter_validate(&self, table: &mut Relation, name: &str) -> SqlResult<()> {
-        let at = table.constraints.iter().position(|constraint| constraint.name == name);
-        let at = at.ok_or_else(|| missing_constraint(name, &table.name))?;
-        if matches!(
-            table.constraints[at].kind,
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. }
-        ) {
-            return Err(SqlError::new(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!(
-                    "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
-                    table.name
-                ),
-            ));
-        }
-        self.prove(table, at).await
-    }
-
     async fn alter_add_column(&self, table: &mut Relation, definition: &ColumnDef) -> SqlResult<()> {
         let constraints = table.constraints.len();
         let attribute = table.columns.len() as u16;
         let mut pending = Vec::new();
         self.add_column(table, definition, &mut pending).await?;
+        if self
+            .catalog()
+            .default_of(&table.columns[usize::from(attribute)])
+            .is_some()
+        {
+            self.check_row_type_unused(table)?;
+        }
+        self.resolve_generated(table, usize::from(attribute))?;
         let is_stable = self.fill_missing(table, attribute)?;
         self.learn_missing(table, attribute);
         self.add_constraints(table, pending).await?;
@@ -253,7 +211,7 @@ impl Ddl<'_> {
         }
         self.validate_domain(table, attribute).await?;
         let column = &table.columns[attribute as usize];
-        if column.not_null && column.missing.is_none() && is_stable {
+        if column.not_null && column.missing.is_none() {
             self.validate_not_null(table, attribute).await?;
         }
         self.validate_added(table, constraints).await
@@ -284,7 +242,6 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.check_not_partitioned_by(table, at, "drop")?;
-        self.check_row_type_unused(table)?;
         let what = self.describe_column(table, at);
         // What refers to others by it goes without a word.
         table.constraints.retain(|constraint| {
@@ -386,38 +343,14 @@ impl Ddl<'_> {
                 format!("column \"{new_name}\" of relation \"{}\" already exists", table.name),
             ));
         }
+        if table.kind == RelationKind::Table {
+            check_not_system_column(&new_name)?;
+        }
         for text in table.row_texts_mut() {
             *text = stored::rename_column(text, &old_name, &new_name)?;
         }
         table.columns[at as usize].name = new_name;
         Ok(())
-    }
-
-    async fn alter_drop_constraint(
-        &self,
-        table: &mut Relation,
-        name: &str,
-        if_exists: bool,
-        cascade: bool,
-    ) -> SqlResult<()> {
-        let Some(at) = table.constraints.iter().position(|constraint| constraint.name == name) else {
-            if if_exists {
-                let message = format!(
-                    "constraint \"{name}\" of relation \"{}\" does not exist, skipping",
-                    table.name
-                );
-                self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
-                return Ok(());
-            }
-            return Err(missing_constraint(name, &table.name));
-        };
-        let constraint = table.constraints.remove(at);
-        let (ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index }) = constraint.kind else {
-            return Ok(());
-        };
-        let name = deparse::quote_ident(name);
-        let what = format!("constraint {name} on {}", self.describe_relation(table));
-        self.lose_index(table, index, &what, cascade).await
     }
 }
 
@@ -434,6 +367,43 @@ fn check_class(relation: &Relation, class: RelationClass) -> SqlResult<()> {
     }
     let message = format!("\"{}\" is not a {word}", relation.name);
     Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
+}
+
+/// 42809 for an action on columns or constraints of a relation that is no table.
+fn check_kind(relation: &Relation, action: &AlterTableAction) -> SqlResult<()> {
+    let name = match action {
+        AlterTableAction::AddColumn { .. } => "ADD COLUMN",
+        AlterTableAction::DropColumn { .. } => "DROP COLUMN",
+        AlterTableAction::AddConstraint { .. } | AlterTableAction::AddKeyUsingIndex(_) => "ADD CONSTRAINT",
+        AlterTableAction::AlterConstraint { .. } => "ALTER CONSTRAINT",
+        AlterTableAction::DropConstraint { .. } => "DROP CONSTRAINT",
+        AlterTableAction::ValidateConstraint(_) => "VALIDATE CONSTRAINT",
+        AlterTableAction::AlterColumn { change, .. } => match change {
+            ColumnChange::SetType { .. } => "ALTER COLUMN ... SET DATA TYPE",
+            ColumnChange::SetNotNull => "ALTER COLUMN ... SET NOT NULL",
+            ColumnChange::DropNotNull => "ALTER COLUMN ... DROP NOT NULL",
+            ColumnChange::SetDefault(_) | ColumnChange::DropDefault if relation.kind != RelationKind::View => {
+                "ALTER COLUMN ... SET DEFAULT"
+            }
+            _ => return Ok(()),
+        },
+        _ => return Ok(()),
+    };
+    // A dump closes the columns of a materialized view by this constraint too.
+    let closes =
+        matches!(action, AlterTableAction::AddConstraint { constraint, .. } if closed_by(constraint).is_some());
+    if relation.kind == RelationKind::Table && (closes || !relation.is_materialized()) {
+        return Ok(());
+    }
+    let error = |message: String| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
+    Err(match relation.kind == RelationKind::Composite {
+        true => error(format!("\"{}\" is a composite type", relation.name)).hint("Use ALTER TYPE instead."),
+        false => error(format!(
+            "ALTER action {name} cannot be performed on relation \"{}\"",
+            relation.name
+        ))
+        .detail(format!("This operation is not supported for {}s.", relation.word())),
+    })
 }
 
 /// The storage parameters that a relation has for `SET (…)` or `RESET (…)`.
@@ -468,6 +438,11 @@ fn lock_for(table: &Relation, operations: &[AlterTableAction]) -> Mode {
     for operation in operations {
         let name = match operation {
             AlterTableAction::ValidateConstraint(name) => fold(name),
+            AlterTableAction::SetParameters(parameters) | AlterTableAction::ResetParameters(parameters)
+                if parameters.iter().any(super::granularity::is_option) =>
+            {
+                return Mode::AccessExclusive;
+            }
             AlterTableAction::SetParameters(_)
             | AlterTableAction::ResetParameters(_)
             | AlterTableAction::ClusterOn(_)
@@ -498,10 +473,18 @@ enum Pass {
     Other,
 }
 
+/// The operations of a statement in the order in which they are applied.
+pub(super) fn in_passes(operations: &[AlterTableAction]) -> Vec<&AlterTableAction> {
+    let mut operations: Vec<&AlterTableAction> = operations.iter().collect();
+    operations.sort_by_key(|operation| pass(operation));
+    operations
+}
+
 fn pass(operation: &AlterTableAction) -> Pass {
     match operation {
         AlterTableAction::DropColumn { .. } | AlterTableAction::DropConstraint { .. } => Pass::Drop,
         AlterTableAction::AddColumn { .. } => Pass::Column,
+        AlterTableAction::AddKeyUsingIndex(_) => Pass::Key,
         AlterTableAction::AddConstraint { constraint, .. } => match constraint {
             TableConstraint::PrimaryKey(_) | TableConstraint::Unique(_) => Pass::Key,
             _ => Pass::Constraint,
@@ -557,13 +540,6 @@ pub(super) fn find_column(table: &Relation, name: &str) -> Option<u16> {
         .live_columns()
         .find(|(_, column)| column.name == name)
         .map(|(position, _)| position)
-}
-
-fn missing_constraint(name: &str, table: &str) -> SqlError {
-    SqlError::new(
-        SqlState::UNDEFINED_OBJECT,
-        format!("constraint \"{name}\" of relation \"{table}\" does not exist"),
-    )
 }
 
 /// A row's value at a position; a row written before the column was added is shorter.

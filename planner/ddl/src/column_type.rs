@@ -6,18 +6,16 @@
 //!     rows: (a, b) becomes (b, a)  ─►  indexes that read a or b are filled anew  ─►  NOT NULL, checks, foreign keys
 //! ```
 
-use std::sync::Arc;
-
 use txn::RowWrite;
 
 use super::Ddl;
 use super::alter_table::column_at;
-use super::constraint::check_comparable;
-use super::dependents::is_of;
+use super::create_index::check_key_type;
+use super::create_table::check_column_type;
 use super::identity::check_identity_type;
 use super::known_paths::forget_column;
 use crate::bind::Purpose;
-use crate::catalog::{Column, ConstraintKind, Index, IndexKey, IndexSource, Relation, RelationKind};
+use crate::catalog::{Column, ConstraintKind, Index, IndexKey, IndexSource, Relation};
 use crate::modify::program::{RowProgram, row_program};
 use crate::parse::ddl::{AlterTableAction, ColumnChange, SequenceOptions};
 use crate::types::{self, oid};
@@ -69,7 +67,7 @@ impl Ddl<'_> {
                 at,
                 ty: self.column_type(data_type)?,
                 domain: self.domain_of(data_type),
-                using: using.as_ref().map(ToString::to_string),
+                using: using.as_ref().map(crate::parse::print),
             });
         }
         Ok(changes)
@@ -84,6 +82,7 @@ impl Ddl<'_> {
         for change in changes {
             self.check_new_type(table, change)?;
             programs.push(self.conversion(old, change)?);
+            self.check_default_converts(table, &table.columns[usize::from(change.at)], change.ty)?;
         }
         // Rows are stored under their key: with another type they get another one.
         let key = table.primary_key();
@@ -97,6 +96,8 @@ impl Ddl<'_> {
             column.domain = change.domain;
             column.missing = None;
         }
+        let retyped: Vec<u16> = changes.iter().map(|change| change.at).collect();
+        self.resolve_retyped(table, old, &retyped)?;
         let mut moved = Vec::new();
         self.for_each_row(old, |key, row| {
             let mut new = row.clone();
@@ -105,6 +106,7 @@ impl Ddl<'_> {
                 if let Some(domain) = change.domain {
                     domain::check(context.session, domain, &value)?;
                 }
+                domain::check_within(context.session, change.ty.oid, &value)?;
                 self.learn_value(old.id, change.at, &value);
                 new[usize::from(change.at)] = value;
             }
@@ -134,12 +136,12 @@ impl Ddl<'_> {
         if column.identity.is_some() {
             check_identity_type(change.ty)?;
         }
-        let is_referred = || !self.referring(table, |columns| columns.contains(&change.at)).is_empty();
-        if !change.keeps_values(column) && is_referred() {
-            return Err(SqlError::unsupported(format!(
-                "altering the type of column \"{name}\", which foreign keys refer to, so that its values change,"
-            )));
+        if column.generated && change.using.is_some() {
+            let message = "cannot specify USING when altering type of generated column";
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
+                .detail(format!("Column \"{name}\" is a generated column.")));
         }
+        check_column_type(name, change.ty)?;
         let refuse =
             |message: &str, detail: String| Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).detail(detail));
         if let Some((_, user)) = self.generated_from(table, change.at).first() {
@@ -158,6 +160,31 @@ impl Ddl<'_> {
         self.check_row_type_unused(table)
     }
 
+    /// 42804 unless a column's default or generation expression can be assigned to its new type; USING does not apply to it.
+    fn check_default_converts(&self, table: &Relation, column: &Column, ty: Type) -> SqlResult<()> {
+        let Some(text) = &column.default else { return Ok(()) };
+        match stored::expression_over(
+            self.catalog(),
+            &*self.context.session,
+            table,
+            text,
+            Purpose::Using,
+            Some(ty),
+        ) {
+            Err(error) if error.code() == SqlState::DATATYPE_MISMATCH => {
+                let what = if column.generated {
+                    "generation expression"
+                } else {
+                    "default"
+                };
+                let (name, ty) = (&column.name, types::format_type(ty));
+                let message = format!("{what} for column \"{name}\" cannot be cast automatically to type {ty}");
+                Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
+            }
+            bound => bound.map(drop),
+        }
+    }
+
     /// Generated columns that are made from a column: position and name.
     pub(super) fn generated_from(&self, table: &Relation, at: u16) -> Vec<(u16, String)> {
         let is_from = |(user, column): &(u16, &Column)| {
@@ -166,29 +193,6 @@ impl Ddl<'_> {
         };
         let users = table.live_columns().filter(is_from);
         users.map(|(user, column)| (user, column.name.clone())).collect()
-    }
-
-    /// Refuses to change a table so that the values of its row type would have to change, which other tables may have.
-    pub(super) fn check_row_type_unused(&self, table: &Relation) -> SqlResult<()> {
-        let is_use = |column: &Column| is_of(column.ty.oid, table.id);
-        let relations = self.catalog().relations.values();
-        let mut others = relations.filter(|other| matches!(other.kind, RelationKind::Table | RelationKind::Composite));
-        let found = others.find_map(|other| {
-            let mut columns = other.live_columns();
-            columns
-                .find(|(_, column)| is_use(column))
-                .map(|(_, column)| (&other.name, &column.name))
-        });
-        match found {
-            Some((other, column)) => Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!(
-                    "cannot alter table \"{}\" because column \"{other}.{column}\" uses its row type",
-                    table.name
-                ),
-            )),
-            None => Ok(()),
-        }
     }
 
     /// The values of a column as they are to be, over the row as it is.
@@ -222,7 +226,11 @@ impl Ddl<'_> {
         let mut indexes = table.indexes.clone();
         let mut stale = Vec::new();
         for index in &mut indexes {
-            if !changes.iter().any(|change| self.reads_column(old, index, change.at)) {
+            // Its expressions are resolved for the new types by now.
+            if !changes
+                .iter()
+                .any(|change| self.reads_column(table, index, change.at) || self.reads_column(old, index, change.at))
+            {
                 continue;
             }
             for key in &mut index.keys {
@@ -230,7 +238,9 @@ impl Ddl<'_> {
                     IndexSource::Column(at) => table.columns[usize::from(*at)].ty,
                     IndexSource::Expression(text) => self.expression_over(table, text, Purpose::Index)?.expr.ty,
                 };
+                check_key_type(key.ty)?;
             }
+            self.check_index_immutable(table, index)?;
             stale.push(index.clone());
         }
         table.indexes = indexes;
@@ -265,6 +275,7 @@ impl Ddl<'_> {
                 self.validate_not_null(table, *at).await?;
             }
         }
+        self.revalidate_referring(table, &changed).await?;
         for at in 0..table.constraints.len() {
             let own: &Relation = table;
             let constraint = &own.constraints[at];
@@ -272,20 +283,12 @@ impl Ddl<'_> {
                 ConstraintKind::Check { expression } => changed
                     .iter()
                     .any(|column| self.expression_uses(own, expression, *column)),
-                ConstraintKind::Foreign {
-                    columns,
-                    table: parent,
-                    referenced,
-                    ..
-                } if columns.iter().any(|column| changed.contains(column)) => {
-                    let parent = match *parent == own.id {
-                        true => Arc::new(own.clone()),
-                        false => self.relation_by_id(*parent)?.clone(),
-                    };
-                    check_comparable(&constraint.name, (own, columns), (&parent, referenced))?;
-                    true
+                ConstraintKind::Foreign { columns, .. } => {
+                    if columns.iter().any(|column| changed.contains(column)) {
+                        self.validate_later(own.id, constraint.id);
+                    }
+                    false
                 }
-                ConstraintKind::Foreign { .. } => false,
                 // Their indexes were filled anew.
                 ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => false,
             };

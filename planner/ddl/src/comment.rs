@@ -31,6 +31,7 @@ impl Ddl<'_> {
             },
             CommentTarget::Function(function) => self.comment_function(function, comment),
             CommentTarget::Schema(name) => self.comment_schema(&fold(name), comment),
+            CommentTarget::Role(name) => self.comment_role(&fold(name), comment),
             CommentTarget::Database(name) => {
                 let mut database = self.database_named(name)?.clone();
                 self.check_owned(database.owner, "database", &database.name)?;

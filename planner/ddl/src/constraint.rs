@@ -4,11 +4,15 @@ use sqlparser::ast::Ident;
 use txn::Mode;
 
 use super::Ddl;
+use super::create_index::check_key_type;
+use super::inherit_rules::check_no_inherit;
 use super::names::{fold, ident_position};
+use super::references::{check_actions, check_comparable, places_in_key};
 use super::storage_parameters::{self, Holder};
 use crate::bind::Purpose;
 use crate::catalog::{
-    Constraint, ConstraintKind, Deferral, Index, IndexKey, IndexSource, Origin, ReferentialAction, Relation, acl,
+    Constraint, ConstraintKind, Deferral, Index, IndexKey, IndexSource, Origin, ReferentialAction, Relation,
+    RelationKind, acl,
 };
 use crate::modify::derive;
 use crate::parse::ddl::{self, CheckConstraint, ForeignKeyConstraint, KeyConstraint, TableConstraint};
@@ -27,7 +31,7 @@ impl Ddl<'_> {
             TableConstraint::Unique(_) => 2,
             TableConstraint::ForeignKey(_) => 3,
         });
-        for constraint in &pending {
+        for constraint in &without_repeated_keys(pending) {
             match constraint {
                 TableConstraint::PrimaryKey(key) => self.add_primary_key(table, key).await?,
                 TableConstraint::Unique(key) => self.add_unique(table, key).await?,
@@ -40,14 +44,9 @@ impl Ddl<'_> {
 
     async fn add_primary_key(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
         storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
-        if table.indexes.iter().any(|index| table.is_primary(index)) {
-            return Err(SqlError::new(
-                SqlState::INVALID_TABLE_DEFINITION,
-                format!("multiple primary keys for table \"{}\" are not allowed", table.name),
-            )
-            .at(constraint.columns.first().and_then(ident_position)));
-        }
+        check_no_primary_key(table).map_err(|error| error.at(constraint.columns.first().and_then(ident_position)))?;
         let positions = self.key_columns(table, &constraint.columns)?;
+        check_distinct(table, &positions, "primary key")?;
         for position in &positions {
             table.columns[*position as usize].not_null = true;
         }
@@ -74,6 +73,7 @@ impl Ddl<'_> {
     async fn add_unique(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
         storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
         let positions = self.key_columns(table, &constraint.columns)?;
+        check_distinct(table, &positions, "unique")?;
         let names: Vec<String> = constraint.columns.iter().chain(&constraint.include).map(fold).collect();
         let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &names.join("_"), "key")?;
         let include = self.key_columns(table, &constraint.include)?;
@@ -103,6 +103,7 @@ impl Ddl<'_> {
     }
 
     pub(super) async fn add_check(&self, table: &mut Relation, constraint: &CheckConstraint) -> SqlResult<()> {
+        check_no_inherit(table, constraint.no_inherit)?;
         let expression = self.text_over(table, &constraint.expr);
         let used = {
             let bound = self.expression_over(table, &expression, Purpose::Check)?;
@@ -135,15 +136,23 @@ impl Ddl<'_> {
     }
 
     async fn add_foreign_key(&self, table: &mut Relation, constraint: &ForeignKeyConstraint) -> SqlResult<()> {
-        let positions = self.key_columns(table, &constraint.columns).map_err(|error| {
-            error.with_message(|message| message.replace("named in key", "referenced in foreign key constraint"))
-        })?;
+        let positions = self.referencing_columns(table, &constraint.columns)?;
+        let set_on_delete = places_in_key(
+            table,
+            &positions,
+            &self.referencing_columns(table, &constraint.set_on_delete)?,
+        )?;
         let own_name = super::names::parts(&constraint.table)?;
         let is_self = own_name.last() == Some(&table.name) && self.find(&constraint.table).is_err();
         let parent = if is_self {
             table.clone()
         } else {
-            let parent = self.find_table(&constraint.table)?;
+            let parent = self.find(&constraint.table)?;
+            self.check_not_system(parent)?;
+            if parent.kind != RelationKind::Table || parent.is_materialized() {
+                let message = format!("referenced relation \"{}\" is not a table", parent.name);
+                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+            }
             // Whoever refers to a table finds out which keys it has.
             self.check_privilege(parent.guarded(), &parent.name, acl::REFERENCES)?;
             match parent.id == table.id {
@@ -175,16 +184,27 @@ impl Ddl<'_> {
         } else {
             self.referenced_columns(&parent, constraint)?
         };
+        if repeated(&referenced).is_some() {
+            return Err(SqlError::new(
+                SqlState::INVALID_FOREIGN_KEY,
+                "foreign key referenced-columns list must not contain duplicates",
+            ));
+        }
+        check_actions(table, &positions, constraint)?;
         if referenced.len() != positions.len() {
             return Err(SqlError::new(
                 SqlState::INVALID_FOREIGN_KEY,
                 "number of referencing and referenced columns for foreign key disagree",
             ));
         }
+        // An index that this statement adds reaches the partitions later.
+        let known = self.catalog().relations.get(&parent.id);
+        let is_known = |index: &Index| known.is_some_and(|known| known.indexes.iter().any(|own| own.id == index.id));
+        let is_valid = |index: &Index| !is_known(index) || self.catalog().is_valid_index(&parent, index);
         let mut keys = parent
             .indexes
             .iter()
-            .filter(|index| index.unique && is_key_of(index, &referenced));
+            .filter(|index| index.unique && is_key_of(index, &referenced) && is_valid(index));
         let has_deferrable = keys.clone().any(|index| index.deferrable);
         if !keys.any(|index| !index.deferrable) {
             if has_deferrable {
@@ -206,16 +226,16 @@ impl Ddl<'_> {
         }
         let columns: Vec<String> = constraint.columns.iter().map(fold).collect();
         let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &columns.join("_"), "fkey")?;
-        let own: &Relation = table;
-        check_comparable(&name, (own, &positions), (&parent, &referenced))?;
         let kind = ConstraintKind::Foreign {
             columns: positions,
             table: parent.id,
             referenced,
             on_delete: referential_action(constraint.on_delete),
+            set_on_delete,
             on_update: referential_action(constraint.on_update),
             match_full: constraint.match_full,
         };
+        check_comparable(&name, &kind, table, &parent)?;
         let id = self.allocate_oid().await?;
         table.constraints.push(Constraint {
             id,
@@ -227,6 +247,12 @@ impl Ddl<'_> {
             origin: Origin::default(),
         });
         Ok(())
+    }
+
+    fn referencing_columns(&self, table: &Relation, names: &[Ident]) -> SqlResult<Vec<u16>> {
+        self.key_columns(table, names).map_err(|error| {
+            error.with_message(|message| message.replace("named in key", "referenced in foreign key constraint"))
+        })
     }
 
     fn referenced_columns(&self, parent: &Relation, constraint: &ForeignKeyConstraint) -> SqlResult<Vec<u16>> {
@@ -263,19 +289,19 @@ impl Ddl<'_> {
                         format!("column \"{name}\" named in key does not exist"),
                     )
                 })?;
-            if positions.contains(&position) {
-                return Err(SqlError::new(
-                    SqlState::DUPLICATE_COLUMN,
-                    format!("column \"{name}\" appears twice in primary key constraint"),
-                ));
-            }
             positions.push(position);
         }
         Ok(positions)
     }
 
     /// The name a constraint was given, checked for duplicates, or the one PostgreSQL would choose.
-    fn constraint_name(&self, table: &Relation, given: Option<String>, second: &str, label: &str) -> SqlResult<String> {
+    pub(super) fn constraint_name(
+        &self,
+        table: &Relation,
+        given: Option<String>,
+        second: &str,
+        label: &str,
+    ) -> SqlResult<String> {
         let taken: Vec<String> = table
             .constraints
             .iter()
@@ -313,6 +339,9 @@ impl Ddl<'_> {
                 format!("relation \"{name}\" already exists"),
             ));
         }
+        for at in columns {
+            check_key_type(table.columns[usize::from(*at)].ty)?;
+        }
         let id = self.allocate_oid().await?;
         let keys = columns
             .iter()
@@ -340,33 +369,58 @@ impl Ddl<'_> {
     }
 }
 
-/// 42804 unless the columns of a foreign key can be compared with those that it refers to.
-pub(super) fn check_comparable(
-    name: &str,
-    (table, columns): (&Relation, &[u16]),
-    (parent, referenced): (&Relation, &[u16]),
-) -> SqlResult<()> {
-    for (own, other) in columns.iter().zip(referenced) {
-        let (own, other) = (&table.columns[usize::from(*own)], &parent.columns[usize::from(*other)]);
-        if crate::functions::equality_between(own.ty, other.ty).is_none() {
-            return Err(SqlError::new(
-                SqlState::DATATYPE_MISMATCH,
-                format!("foreign key constraint \"{name}\" cannot be implemented"),
-            )
-            .detail(format!(
-                "Key columns \"{}\" and \"{}\" are of incompatible types: {} and {}.",
-                own.name,
-                other.name,
-                crate::types::format_type(own.ty),
-                crate::types::format_type(other.ty)
-            )));
+/// Leaves out each UNIQUE that repeats an earlier key. That key takes its name, unless it has one.
+fn without_repeated_keys(constraints: Vec<TableConstraint>) -> Vec<TableConstraint> {
+    let definition = |key: &KeyConstraint| {
+        let names = |columns: &[Ident]| columns.iter().map(fold).collect::<Vec<_>>();
+        (
+            names(&key.columns),
+            names(&key.include),
+            key.nulls_not_distinct,
+            key.deferral,
+        )
+    };
+    let mut kept: Vec<TableConstraint> = Vec::with_capacity(constraints.len());
+    for constraint in constraints {
+        if let TableConstraint::Unique(key) = &constraint {
+            let mut earlier = kept.iter_mut().filter_map(|known| match known {
+                TableConstraint::PrimaryKey(key) | TableConstraint::Unique(key) => Some(key),
+                TableConstraint::Check(_) | TableConstraint::ForeignKey(_) => None,
+            });
+            if let Some(earlier) = earlier.find(|known| definition(known) == definition(key)) {
+                earlier.name = earlier.name.take().or_else(|| key.name.clone());
+                continue;
+            }
         }
+        kept.push(constraint);
     }
-    Ok(())
+    kept
+}
+
+/// 42P16 if a table has a primary key already.
+pub(super) fn check_no_primary_key(table: &Relation) -> SqlResult<()> {
+    if !table.indexes.iter().any(|index| table.is_primary(index)) {
+        return Ok(());
+    }
+    let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
+}
+
+/// 42701 if a key of this kind names a column twice.
+fn check_distinct(table: &Relation, columns: &[u16], kind: &str) -> SqlResult<()> {
+    let Some(at) = repeated(columns) else { return Ok(()) };
+    let name = &table.columns[usize::from(at)].name;
+    let message = format!("column \"{name}\" appears twice in {kind} constraint");
+    Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message))
+}
+
+fn repeated(columns: &[u16]) -> Option<u16> {
+    let mut places = columns.iter().enumerate();
+    places.find_map(|(place, at)| columns[..place].contains(at).then_some(*at))
 }
 
 /// Columns of an index whose keys are all columns.
-fn column_positions(index: &Index) -> Vec<u16> {
+pub(super) fn column_positions(index: &Index) -> Vec<u16> {
     index
         .keys
         .iter()
@@ -386,7 +440,7 @@ pub(super) fn is_key_of(index: &Index, columns: &[u16]) -> bool {
     index.predicate.is_none() && keys.len() == index.keys.len() && keys == wanted
 }
 
-fn deferral_of(written: ddl::Deferral) -> Deferral {
+pub(super) fn deferral_of(written: ddl::Deferral) -> Deferral {
     match written {
         ddl::Deferral::Never => Deferral::Never,
         ddl::Deferral::Immediate => Deferral::Immediate,

@@ -10,14 +10,14 @@ use crate::bind::Purpose;
 use crate::catalog::{Index, IndexKey, IndexSource, Relation};
 pub(crate) use crate::catalog::{distinct_label, expression_label};
 use crate::modify::deferred::check_unused;
-use crate::parse::ddl::{CreateIndex, IndexElement, RenameIndex};
+use crate::parse::ddl::{CreateIndex, IndexElement};
 use crate::types::oid;
-use crate::{SqlError, SqlResult, SqlState};
+use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// Most keys of an index, as in PostgreSQL.
 const KEYS_MAX: usize = 32;
 /// The lock on a table that gets an index. PostgreSQL's is SHARE, which two may have: but both would give the table a definition.
-const INDEXED: Mode = Mode::ShareRowExclusive;
+pub(super) const INDEXED: Mode = Mode::ShareRowExclusive;
 
 /// The stems of PostgreSQL's operator classes for btree and hash (`text_ops`) that order a type as its default class does. The
 /// pattern classes compare bytes, as every collation here does.
@@ -110,6 +110,7 @@ impl Ddl<'_> {
             self.expression_over(&table, &text, Purpose::IndexPredicate)?;
             index.predicate = Some(text);
         }
+        self.check_index_immutable(&table, &index)?;
         index.name = match &create.name {
             Some(name) => fold(name),
             None => self.choose_name(table.schema, &table.name, &labels.join("_"), "idx", &[]),
@@ -132,34 +133,10 @@ impl Ddl<'_> {
         self.check_partition_keys(&changed)?;
         self.fill_index(&changed, &index).await?;
         self.put_relation(&changed)?;
-        self.index_partitions(&changed, &index).await?;
-        Ok(())
-    }
-
-    /// Gives the partitions of a table its new index.
-    async fn index_partitions(&self, table: &Relation, index: &Index) -> SqlResult<()> {
-        if !table.is_partitioned() {
-            return Ok(());
+        match create.only {
+            true => Ok(()),
+            false => self.index_partitions(&changed, &index).await,
         }
-        let parent = std::sync::Arc::new(table.clone());
-        for child in self.catalog().children_of(table.id).to_vec() {
-            let mut child = Relation::clone(self.relation_by_id(child)?);
-            self.lock_table(&child, INDEXED).await?;
-            let is_new = self.inherit_index(&mut child, &parent, index).await?;
-            let own = child
-                .indexes
-                .iter()
-                .find(|own| own.origin.parent == Some(index.id))
-                .cloned();
-            if let Some(own) = own {
-                if is_new {
-                    self.fill_index(&child, &own).await?;
-                }
-                self.put_relation(&child)?;
-                Box::pin(self.index_partitions(&child, &own)).await?;
-            }
-        }
-        Ok(())
     }
 
     fn index_key(&self, table: &Relation, element: &IndexElement) -> SqlResult<(IndexKey, String)> {
@@ -178,23 +155,11 @@ impl Ddl<'_> {
                     other => self.text_over(table, other),
                 };
                 let bound = self.expression_over(table, &text, Purpose::Index)?;
-                if bound.expr.is_volatile() {
-                    return Err(SqlError::new(
-                        SqlState::INVALID_OBJECT_DEFINITION,
-                        "functions in index expression must be marked IMMUTABLE",
-                    ));
-                }
                 let label = expression_label(expression);
                 (IndexSource::Expression(text), bound.expr.ty, label)
             }
         };
-        if matches!(ty.oid, oid::JSON | oid::XML) {
-            return Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("data type {} has no default operator class for access method \"btree\"", crate::types::format_type(ty)),
-            )
-            .hint("You must specify an operator class for the index or define a default operator class for the data type."));
-        }
+        check_key_type(ty)?;
         Ok((
             IndexKey {
                 source,
@@ -205,35 +170,17 @@ impl Ddl<'_> {
             label,
         ))
     }
+}
 
-    pub(super) fn rename_index(&self, rename: &RenameIndex) -> SqlResult<()> {
-        let (schema, old) = self.split(&rename.name)?;
-        let Some((table, index)) = self.catalog().index(&*self.context.session, schema.as_deref(), &old) else {
-            let message = format!("relation \"{old}\" does not exist");
-            if !rename.if_exists {
-                return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
-            }
-            self.notice(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
-            return Ok(());
-        };
-        self.check_owned(table.owner, "index", &old)?;
-        self.check_in_schema(table.schema)?;
-        let new = fold(&rename.new_name);
-        self.check_free(table.schema, &new, false)?;
-        let mut changed = Relation::clone(table);
-        for candidate in changed.indexes.iter_mut().filter(|candidate| candidate.id == index.id) {
-            candidate.name.clone_from(&new);
-        }
-        for constraint in changed
-            .constraints
-            .iter_mut()
-            .filter(|constraint| constraint.name == old)
-        {
-            constraint.name.clone_from(&new);
-        }
-        self.put_remark(&changed)?;
-        Ok(())
+/// 42704 for a type that has no order.
+pub(super) fn check_key_type(ty: Type) -> SqlResult<()> {
+    if !matches!(ty.oid, oid::JSON | oid::XML) {
+        return Ok(());
     }
+    let ty = crate::types::format_type(ty);
+    let message = format!("data type {ty} has no default operator class for access method \"btree\"");
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+        .hint("You must specify an operator class for the index or define a default operator class for the data type."))
 }
 
 /// 42704 for an operator class that is not one of [`OPERATOR_CLASSES`].

@@ -1,5 +1,7 @@
 //! CREATE TABLE: columns, then constraints, then the sequences of serial and identity columns.
 
+use std::collections::HashSet;
+
 use sqlparser::ast::DataType;
 
 use super::Ddl;
@@ -27,15 +29,23 @@ impl Ddl<'_> {
         }
         let mut table = self.new_relation(&schema, name, RelationKind::Table).await?;
         table.on_commit = on_commit(create.on_commit, &schema)?;
-        storage_parameters::check_new_table(Holder::table(create.partition_by.is_some()), &create.parameters)?;
+        let parameters = super::granularity::set(&mut table, &create.parameters)?;
+        storage_parameters::check_new_table(Holder::table(create.partition_by.is_some()), &parameters)?;
         let mut pending = Vec::new();
         let mut likes = Vec::new();
         let parents = self.parents_of(create).await?;
+        for parent in &parents {
+            self.check_parent_persistence(&table, parent, "create")?;
+        }
         self.inherit_columns(&mut table, &parents, create.partition_of.is_some())?;
         let mut table_constraints = Vec::new();
+        let mut named = HashSet::new();
         for element in &create.elements {
             match element {
                 TableElement::Column(definition) => {
+                    if let Some(name) = named.replace(fold(&definition.name)) {
+                        self.check_column_name(&table, &name)?;
+                    }
                     self.add_own_column(&mut table, definition, &parents, &mut pending)
                         .await?
                 }
@@ -43,15 +53,25 @@ impl Ddl<'_> {
                 TableElement::Constraint(constraint) => table_constraints.push(constraint.clone()),
             }
         }
+        for at in 0..table.columns.len() {
+            if table.columns[at].origin.inherited == 0 {
+                self.resolve_generated(&mut table, at)?;
+            }
+        }
         if let Some(by) = &create.partition_by {
             table.family.key = Some(self.partition_key(&table, by)?);
         }
-        self.inherit_checks(&mut table, &parents, &mut pending).await?;
+        self.check_inherited_defaults(&table, &parents, create)?;
         pending.append(&mut table_constraints);
+        self.inherit_checks(&mut table, &parents, &mut pending).await?;
+        // A foreign key may reference a key that LIKE copies.
+        let is_foreign = |constraint: &TableConstraint| matches!(constraint, TableConstraint::ForeignKey(_));
+        let (foreign_keys, pending) = pending.into_iter().partition(is_foreign);
         self.add_constraints(&mut table, pending).await?;
         for like in likes {
             self.finish_like(&mut table, like).await?;
         }
+        self.add_constraints(&mut table, foreign_keys).await?;
         if let (Some(partition), Some(parent)) = (&create.partition_of, parents.first()) {
             let bound = self.read_bound(parent, &table.name, &partition.bound)?;
             self.check_bound(parent, &table, &bound).await?;
@@ -74,12 +94,19 @@ impl Ddl<'_> {
         if !self.check_free(schema.id, &name, create.if_not_exists)? {
             return Ok(None);
         }
-        let bound = self.bind_query(&create.query)?;
+        let statement = self.bind_query(&create.query)?;
+        let bound = statement.query;
         let names: Vec<String> = create.columns.iter().map(fold).collect();
         let mut table = self.table_of(&schema, name, &bound, &names).await?;
         table.on_commit = on_commit(create.on_commit, &schema)?;
-        storage_parameters::check_new_table(Holder::Table, &create.parameters)?;
-        self.put_relation(&table)?;
+        let parameters = super::granularity::set(&mut table, &create.parameters)?;
+        storage_parameters::check_new_table(Holder::Table, &parameters)?;
+        // The rows are not checked against the domains again: an outer join may give NULL for one that forbids it.
+        let mut declared = table.clone();
+        for (column, domain) in declared.columns.iter_mut().zip(statement.domains) {
+            column.domain = domain;
+        }
+        self.put_relation(&declared)?;
         let ids: Vec<_> = bound.columns.iter().map(|column| column.id).collect();
         if !create.with_data {
             return Ok(None);
@@ -138,11 +165,13 @@ impl Ddl<'_> {
             indexes: Vec::new(),
             view: None,
             is_unpopulated: false,
+            statistics: None,
             acl: acl.filter(|_| kind != RelationKind::Composite),
             check_option: None,
             sequence: None,
             comment: None,
             on_commit: OnCommit::PreserveRows,
+            lock_granularity: None,
             family: Family::default(),
             version: 0,
         })
@@ -155,12 +184,7 @@ impl Ddl<'_> {
                 format!("column \"{name}\" specified more than once"),
             ));
         }
-        if matches!(name, "tableoid" | "ctid" | "xmin" | "xmax" | "cmin" | "cmax") {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_COLUMN,
-                format!("column name \"{name}\" conflicts with a system column name"),
-            ));
-        }
+        check_not_system_column(name)?;
         if table.columns.len() >= COLUMNS_MAX {
             return Err(SqlError::new(
                 SqlState::TOO_MANY_COLUMNS,
@@ -191,12 +215,7 @@ impl Ddl<'_> {
                 .column_type(data_type)
                 .map_err(|error| error.at(ident_position(&definition.name)))?,
         };
-        if matches!(ty.oid, oid::UNKNOWN | oid::VOID | oid::RECORD) {
-            return Err(SqlError::new(
-                SqlState::INVALID_TABLE_DEFINITION,
-                format!("column \"{name}\" has pseudo-type {}", crate::types::format_type(ty)),
-            ));
-        }
+        check_column_type(&name, ty)?;
         let mut column = Column::new(name.clone(), ty);
         column.domain = self.domain_of(data_type);
         let attribute = table.columns.len() as u16;
@@ -223,7 +242,7 @@ impl Ddl<'_> {
                             ),
                         ));
                     }
-                    column.default = Some(self.default_text(expression));
+                    column.default = Some(self.default_text(expression, column.ty));
                 }
                 ColumnOption::Constraint(constraint) => pending.push(constraint.clone()),
                 ColumnOption::Collation(collation) => stored::check_collation(collation)?,
@@ -251,9 +270,6 @@ impl Ddl<'_> {
                     table.name
                 ),
             ));
-        }
-        if column.default.is_none() {
-            column.default = self.domain_default(column.domain);
         }
         table.columns.push(column);
         Ok(())
@@ -290,11 +306,13 @@ impl Ddl<'_> {
             indexes: Vec::new(),
             view: None,
             is_unpopulated: false,
+            statistics: None,
             acl: self.initial_acl(ObjectClass::Sequence, table.owner, table.schema),
             check_option: None,
             sequence: Some(parameters),
             comment: None,
             on_commit: OnCommit::PreserveRows,
+            lock_granularity: None,
             family: Family::default(),
             version: 1,
         };
@@ -302,6 +320,24 @@ impl Ddl<'_> {
         self.put(Object::Relation(Box::new(sequence)))?;
         Ok(id)
     }
+}
+
+/// 42701 for the name of a system column.
+pub(super) fn check_not_system_column(name: &str) -> SqlResult<()> {
+    if !matches!(name, "tableoid" | "ctid" | "xmin" | "xmax" | "cmin" | "cmax") {
+        return Ok(());
+    }
+    let message = format!("column name \"{name}\" conflicts with a system column name");
+    Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message))
+}
+
+/// 42P16 for a type that no column can have.
+pub(super) fn check_column_type(name: &str, ty: Type) -> SqlResult<()> {
+    if !matches!(ty.oid, oid::UNKNOWN | oid::VOID | oid::RECORD | oid::RECORD_ARRAY) {
+        return Ok(());
+    }
+    let message = format!("column \"{name}\" has pseudo-type {}", crate::types::format_type(ty));
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
 }
 
 /// 42601 for a column whose values would come from two places.

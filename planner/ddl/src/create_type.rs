@@ -114,7 +114,7 @@ impl Ddl<'_> {
         let mut domain = Domain {
             base,
             parent: self.domain_of(&create.data_type),
-            default: create.default.as_ref().map(|default| self.default_text(default)),
+            default: create.default.as_ref().map(|default| self.default_text(default, base)),
             not_null: create.not_null,
             checks: Vec::new(),
         };
@@ -291,14 +291,6 @@ impl Ddl<'_> {
     /// The domain a column definition names.
     pub(super) fn domain_of(&self, data_type: &sqlparser::ast::DataType) -> Option<u32> {
         crate::bind::Binder::new(self.catalog(), &*self.context.session, &[]).domain_of(data_type)
-    }
-
-    /// DEFAULT of a domain.
-    pub(super) fn domain_default(&self, domain: Option<u32>) -> Option<String> {
-        match &self.catalog().types.get(&domain?)?.kind {
-            UserTypeKind::Domain(domain) => domain.default.clone().or_else(|| self.domain_default(domain.parent)),
-            UserTypeKind::Enum { .. } => None,
-        }
     }
 }
 

@@ -9,9 +9,9 @@ use txn::ShardSet;
 use super::Ddl;
 use super::names::{fold, ident_position};
 use crate::catalog::registry::Object;
-use crate::catalog::{Acl, Database, RelationKind, Schema, acl};
-use crate::parse::ddl::{AlterDatabase, CreateDatabase, CreateSchema, DatabaseChange, DatabaseOption};
-use crate::{SqlError, SqlResult, SqlState};
+use crate::catalog::{Acl, Database, FIRST_DATABASE, REPLICAS_SETTING, RelationKind, Schema, acl};
+use crate::parse::ddl::{AlterDatabase, CreateDatabase, CreateSchema, DatabaseChange, DatabaseOption, SettingChange};
+use crate::{Severity, SqlError, SqlResult, SqlState};
 
 /// How long DROP DATABASE waits for sessions to leave, as in PostgreSQL.
 const LEAVING_MAX: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const FIXED: &[(&str, &[&str], bool)] = &[
     ("encoding", &["UTF8", "UTF-8", "unicode", "6"], false),
     ("locale", &["C", "POSIX"], false),
     ("lc_collate", &["C", "POSIX"], false),
-    ("lc_ctype", &["C.UTF-8", "C", "POSIX"], false),
+    ("lc_ctype", &["C", "POSIX"], false),
     ("locale_provider", &["libc"], false),
     ("tablespace", &["pg_default"], false),
     ("allow_connections", &["true", "on", "1"], true),
@@ -45,8 +45,12 @@ impl Ddl<'_> {
     pub(super) async fn create_database(&self, create: &CreateDatabase) -> SqlResult<()> {
         let name = fold(&create.name);
         let wishes = self.wishes(&create.options, true)?;
-        if self.catalog().database(&name).is_some() {
+        if let Some(existing) = self.catalog().database(&name) {
             let message = format!("database \"{name}\" already exists");
+            if self.restores_first_database(create, existing) {
+                self.notice(SqlState::DUPLICATE_DATABASE, format!("{message}, skipping"));
+                return Ok(());
+            }
             return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message));
         }
         self.check_may_create_databases("permission denied to create database")?;
@@ -74,8 +78,32 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    /// Whether this is how a dump creates the database that a new cluster has already, and that is still empty.
+    fn restores_first_database(&self, create: &CreateDatabase, existing: &Database) -> bool {
+        let catalog = self.catalog();
+        let has_option = |name: &str| create.options.iter().any(|option| fold(&option.name) == name);
+        let mut schemas = catalog.schemas.values().filter(|schema| schema.database == existing.id);
+        existing.id == FIRST_DATABASE
+            && has_option("template")
+            && !has_option("owner")
+            && !has_option("replicas")
+            && catalog.is_superuser(self.owner())
+            && schemas.all(|schema| catalog.inside(schema.id).next().is_none())
+    }
+
     pub(super) async fn alter_database(&self, alter: &AlterDatabase) -> SqlResult<()> {
+        let replicas = |value: Option<String>| {
+            let name = Ident::new("replicas");
+            [DatabaseOption { name, value }]
+        };
         match &alter.change {
+            DatabaseChange::Setting(SettingChange::Set(name, values)) if name == REPLICAS_SETTING => {
+                self.alter_database_options(&alter.name, &replicas(Some(values.join(","))))
+                    .await
+            }
+            DatabaseChange::Setting(SettingChange::Reset(name)) if name == REPLICAS_SETTING => {
+                self.alter_database_options(&alter.name, &replicas(None)).await
+            }
             DatabaseChange::Options(options) => self.alter_database_options(&alter.name, options).await,
             DatabaseChange::OwnerTo(role) => self.alter_database_owner(self.database_named(&alter.name)?, role),
             DatabaseChange::Setting(change) => self.alter_database_setting(&alter.name, change),
@@ -165,6 +193,13 @@ impl Ddl<'_> {
                 ("replicas", value) => {
                     let replicas = replicas(value).map_err(|error| error.at(ident_position(&option.name)))?;
                     wishes.replicas = Some(replicas);
+                }
+                // Dumps of the first release ask for it.
+                ("lc_ctype", Some(value)) if is_new && value.eq_ignore_ascii_case("C.UTF-8") => {
+                    let message = format!("the database has lc_ctype \"C\" instead of \"{value}\"");
+                    let warning = SqlError::new(SqlState::WARNING, message);
+                    let detail = "Case conversion and character classes know ASCII letters only.";
+                    self.tell(Severity::Warning, warning.detail(detail));
                 }
                 ("owner", None) if is_new => {}
                 ("owner", Some(role)) if is_new => wishes.owner = Some(self.new_owner(role)?),

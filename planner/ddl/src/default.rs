@@ -1,81 +1,99 @@
-//! Expressions as they are stored: what they name is found again whatever the search path is. A sequence that the nextval of a
-//! default names is kept by its number, so that renaming it changes nothing and dropping it is noticed.
+//! Expressions as they are stored: resolved (see `bind::resolve`), and immutable where rows or index entries keep their values.
 
-use std::ops::ControlFlow;
-
-use sqlparser::ast::{
-    CastKind, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value, VisitMut, VisitorMut,
-};
+use planner_binder::immutable::is_immutable;
+use planner_binder::inline::inline_expr;
+use sqlparser::ast::Expr;
 
 use super::Ddl;
-use crate::catalog::Relation;
-use crate::stored;
-use crate::types::oid;
+use crate::bind::{Clock, Definition, Purpose, Site};
+use crate::bound::ExprKind;
+use crate::catalog::{Index, IndexSource, Relation};
+use crate::{SqlError, SqlResult, SqlState, Type, parse, stored};
 
 impl Ddl<'_> {
-    /// The text a default is stored as.
-    pub(super) fn default_text(&self, expression: &Expr) -> String {
-        let mut expression = expression.clone();
-        let _ = VisitMut::visit(&mut expression, &mut Sequences(self));
-        stored::qualify(self.catalog(), &*self.context.session, &mut expression);
-        expression.to_string()
+    /// A text as it is to be stored. One that does not bind stays as it is: the caller binds it for its purpose, and reports why.
+    pub(super) fn resolved(&self, text: &str, site: Site<'_>) -> String {
+        let (catalog, session) = (self.catalog(), &*self.context.session);
+        match Definition::bind(catalog, session, text, site) {
+            Ok(definition) => definition.resolved(catalog, session, Clock::Frozen),
+            Err(_) => text.to_owned(),
+        }
+    }
+
+    /// The text that a default of a type is stored as.
+    pub(super) fn default_text(&self, expression: &Expr, ty: Type) -> String {
+        let text = self.resolved(&parse::print(expression), Site::Default(ty));
+        let bound = self.expression_over(&Relation::system_placeholder(), &text, Purpose::Default);
+        match bound.map(|bound| (bound.expr.kind, bound.expr.ty)) {
+            Ok((ExprKind::Literal(value), own)) if value.is_null() && own == Type::new(ty.oid) => "NULL".to_owned(),
+            _ => text,
+        }
     }
 
     /// The text that an expression over a table's row is stored as.
     pub(super) fn text_over(&self, table: &Relation, expression: &Expr) -> String {
         let mut expression = expression.clone();
         stored::shorten(&mut expression, &table.name);
-        stored::qualify(self.catalog(), &*self.context.session, &mut expression);
-        expression.to_string()
+        self.resolved(&parse::print(&expression), Site::Row(table, None))
     }
-}
 
-struct Sequences<'a, 'b>(&'a Ddl<'b>);
-
-impl VisitorMut for Sequences<'_, '_> {
-    type Break = ();
-
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
-        let Expr::Function(function) = expr else {
-            return ControlFlow::Continue(());
+    /// Resolves and checks a new generated column, once the table has all the columns that it may name.
+    pub(super) fn resolve_generated(&self, table: &mut Relation, at: usize) -> SqlResult<()> {
+        let column = &table.columns[at];
+        let Some(text) = column.default.as_deref().filter(|_| column.generated) else {
+            return Ok(());
         };
-        let is_nextval = function
-            .name
-            .0
-            .last()
-            .and_then(|part| part.as_ident())
-            .is_some_and(|name| name.value.eq_ignore_ascii_case("nextval"));
-        let FunctionArguments::List(list) = &mut function.args else {
-            return ControlFlow::Continue(());
-        };
-        if is_nextval
-            && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))] = list.args.as_mut_slice()
-            && let Some(name) = sequence_name(argument)
-            && let Some(found) = self.0.context.session.object_oid(oid::REGCLASS, name)
-        {
-            *argument = Expr::Cast {
-                kind: CastKind::DoubleColon,
-                expr: Box::new(Expr::value(Value::SingleQuotedString(found.to_string()))),
-                data_type: DataType::Regclass,
-                format: None,
-            };
+        let text = self.resolved(text, Site::Row(table, Some(column.ty)));
+        self.check_immutable(
+            table,
+            &text,
+            Purpose::Generated,
+            "generation expression is not immutable",
+        )?;
+        table.columns[at].default = Some(text);
+        Ok(())
+    }
+
+    /// Resolves anew the checks and indexes that read columns whose types have changed, as PostgreSQL does.
+    pub(super) fn resolve_retyped(&self, table: &mut Relation, old: &Relation, columns: &[u16]) -> SqlResult<()> {
+        let new = table.clone();
+        for text in table.condition_and_key_texts_mut() {
+            if columns.iter().any(|at| self.expression_uses(old, text, *at)) {
+                let named = stored::with_routine_names(self.catalog(), text)?;
+                *text = self.resolved(&named, Site::Row(&new, None));
+            }
         }
-        ControlFlow::Continue(())
+        Ok(())
     }
-}
 
-/// The name in `'s'` and `'s'::regclass`; `'s'::text` is looked up whenever it is used.
-fn sequence_name(argument: &Expr) -> Option<&str> {
-    match argument {
-        Expr::Value(value) => match &value.value {
-            Value::SingleQuotedString(name) => Some(name),
-            _ => None,
-        },
-        Expr::Cast {
-            expr,
-            data_type: DataType::Regclass,
-            ..
-        } => sequence_name(expr),
-        _ => None,
+    /// 42P17 unless the keys and the predicate of an index are immutable.
+    pub(super) fn check_index_immutable(&self, table: &Relation, index: &Index) -> SqlResult<()> {
+        if let Some(text) = &index.predicate {
+            let message = "functions in index predicate must be marked IMMUTABLE";
+            self.check_immutable(table, text, Purpose::IndexPredicate, message)?;
+        }
+        for key in &index.keys {
+            if let IndexSource::Expression(text) = &key.source {
+                let message = "functions in index expression must be marked IMMUTABLE";
+                self.check_immutable(table, text, Purpose::Index, message)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// 42P17 with a message, unless an expression is immutable. A function of one expression counts as that expression.
+    pub(super) fn check_immutable(
+        &self,
+        table: &Relation,
+        text: &str,
+        purpose: Purpose,
+        message: &str,
+    ) -> SqlResult<()> {
+        let mut expr = self.expression_over(table, text, purpose)?.expr;
+        inline_expr(&mut expr, &*self.context.session)?;
+        match is_immutable(&expr) {
+            true => Ok(()),
+            false => Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)),
+        }
     }
 }

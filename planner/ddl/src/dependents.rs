@@ -10,8 +10,7 @@ use super::{Command, Ddl};
 use crate::bind::Purpose;
 use crate::catalog::registry::Object;
 use crate::catalog::{
-    Column, Constraint, ConstraintKind, Index, IndexSource, Relation, RelationKind, Routine, Schema, UserType,
-    UserTypeKind,
+    Column, Constraint, ConstraintKind, Index, Relation, RelationKind, Routine, Schema, UserType, UserTypeKind,
 };
 use crate::types::oid;
 use crate::{Severity, SqlError, SqlResult, SqlState, stored, types};
@@ -24,7 +23,7 @@ const REPORTED_MAX: usize = 100;
 #[derive(Clone)]
 pub(super) enum Dependent {
     View(Arc<Relation>),
-    /// A table that inherits.
+    /// A table that inherits from it, or is partitioned by it.
     Child(Arc<Relation>),
     /// A partition, which goes with its parent without a word.
     Partition(Arc<Relation>),
@@ -33,6 +32,8 @@ pub(super) enum Dependent {
     Schema(Schema),
     /// A domain or enum.
     Type(Arc<UserType>),
+    /// A check of a domain, by name.
+    DomainCheck(Arc<UserType>, String),
     Constraint(Arc<Relation>, Constraint),
     /// A column that cannot be without it: of its type, or made by it.
     Column(Arc<Relation>, u16),
@@ -51,6 +52,10 @@ impl Dependent {
             | Dependent::Content(relation) => age_of(relation.id),
             Dependent::Schema(schema) => (schema.id, 0),
             Dependent::Type(user) => (user.id, 0),
+            Dependent::DomainCheck(user, name) => {
+                let before = user.checks().iter().take_while(|check| check.name != *name);
+                (user.id, before.count() as u16 + 1)
+            }
             Dependent::Constraint(_, constraint) => (constraint.id, 0),
             Dependent::Column(table, column) | Dependent::Default(table, column) => (age_of(table.id).0, column + 1),
             Dependent::Index(_, index) => (index.id, 0),
@@ -78,6 +83,7 @@ impl Dependent {
             | Dependent::Content(relation) => Some(relation),
             Dependent::Schema(_)
             | Dependent::Type(_)
+            | Dependent::DomainCheck(..)
             | Dependent::Constraint(..)
             | Dependent::Column(..)
             | Dependent::Default(..)
@@ -152,7 +158,9 @@ impl Ddl<'_> {
             Dependent::Schema(schema) => self.content_of(schema),
             Dependent::Type(user) => self.users_of_type(user.id, user.schema, &user.name)?,
             Dependent::Routine(routine) => self.users_of_routine(routine)?,
-            Dependent::Constraint(..) | Dependent::Default(..) | Dependent::Index(..) => Vec::new(),
+            Dependent::DomainCheck(..) | Dependent::Constraint(..) | Dependent::Default(..) | Dependent::Index(..) => {
+                Vec::new()
+            }
         };
         Ok(Lost::all(users, &self.describe(what)))
     }
@@ -265,6 +273,14 @@ impl Ddl<'_> {
                 found.extend((!columns.is_empty()).then(|| Dependent::View(table.clone())));
                 continue;
             }
+            if columns
+                .iter()
+                .any(|at| self.check_not_partitioned_by(table, *at, "drop").is_err())
+            {
+                // A table cannot lose a column of its partition key.
+                found.push(Dependent::Child(table.clone()));
+                continue;
+            }
             let goes = |text: &str| columns.iter().any(|at| self.expression_uses(table, text, *at));
             let parts = self.parts_with(table, |text, purpose| {
                 Ok(is_named(text)? && (purpose == Purpose::Default || !goes(text)))
@@ -298,7 +314,11 @@ impl Ddl<'_> {
             is_key(&gone, referenced) && !table.indexes.iter().any(|index| is_key(index, referenced))
         });
         let on = format!("index {}", deparse::quote_ident(&gone.name));
-        self.lose_with(table, Lost::all(users, &on), what, cascade).await?;
+        let mut lost = Lost::all(users, &on);
+        if gone.primary {
+            lost.extend(Lost::all(self.views_grouping_by_key(table.id), what));
+        }
+        self.lose_with(table, lost, what, cascade).await?;
         match gone.primary {
             // The entries of a primary key are the rows themselves.
             true => self.rekey_rows(table).await,
@@ -360,6 +380,7 @@ impl Ddl<'_> {
             | Dependent::Content(_)
             | Dependent::Schema(_)
             | Dependent::Type(_)
+            | Dependent::DomainCheck(..)
             | Dependent::Routine(_) => {}
         }
         Ok(())
@@ -442,6 +463,7 @@ impl Ddl<'_> {
                 let name = deparse::quote_ident(&constraint.name);
                 format!("constraint {name} on table {}", name_of(table))
             }
+            Dependent::DomainCheck(_, name) => format!("constraint {}", deparse::quote_ident(name)),
             Dependent::Column(table, column) => self.describe_column(table, *column),
             Dependent::Default(table, column) => {
                 let column = deparse::quote_ident(&table.columns[*column as usize].name);
@@ -462,6 +484,7 @@ impl Ddl<'_> {
             match one {
                 Dependent::Schema(schema) => self.remove(Object::Schema(schema.clone()))?,
                 Dependent::Type(user) => self.remove(Object::Type(UserType::clone(user)))?,
+                Dependent::DomainCheck(user, _) => self.remove_domain_checks(user, &doomed)?,
                 Dependent::Routine(routine) => self.remove(Object::Routine(Routine::clone(routine)))?,
                 Dependent::Constraint(table, constraint) => self.remove_constraint(table.id, constraint.id).await?,
                 Dependent::Column(host, _) | Dependent::Default(host, _) | Dependent::Index(host, _) => {
@@ -522,7 +545,9 @@ impl Ddl<'_> {
 
     /// What cannot be without a relation.
     fn dependents(&self, relation: &Arc<Relation>) -> SqlResult<Vec<Dependent>> {
-        let mut found = Vec::new();
+        let mut found = self.definitions_with(|text| stored::names_relation(text, relation.id))?;
+        found.retain(|user| user.host().is_none_or(|host| host.id != relation.id));
+        found.extend(self.routines_reading(relation.id));
         let database = |relation: &Relation| {
             self.catalog()
                 .schemas
@@ -560,60 +585,8 @@ impl Ddl<'_> {
                             found.push(Dependent::Constraint(other.clone(), constraint.clone()));
                         }
                     }
-                    if relation.kind == RelationKind::Sequence {
-                        let call = format!("nextval('{}'::regclass)", relation.id);
-                        for (position, column) in other.live_columns() {
-                            // `DEFAULT nextval('s')` is stored as it was written, but for the name (see `default`).
-                            let draws = |text: &str| text.to_ascii_lowercase().contains(&call);
-                            if column.default.as_deref().is_some_and(draws) {
-                                found.push(Dependent::Default(other.clone(), position));
-                            }
-                        }
-                    }
                 }
                 _ => {}
-            }
-        }
-        Ok(found)
-    }
-
-    /// The parts of a table with an expression that something is true of: its text, and what it is for.
-    pub(super) fn parts_with(
-        &self,
-        table: &Arc<Relation>,
-        is_it: impl Fn(&str, Purpose) -> SqlResult<bool>,
-    ) -> SqlResult<Vec<Dependent>> {
-        let mut found = Vec::new();
-        for (at, column) in table.live_columns() {
-            match &column.default {
-                Some(text) if column.generated && is_it(text, Purpose::Generated)? => {
-                    found.push(Dependent::Column(table.clone(), at));
-                }
-                Some(text) if !column.generated && is_it(text, Purpose::Default)? => {
-                    found.push(Dependent::Default(table.clone(), at));
-                }
-                _ => {}
-            }
-        }
-        for constraint in &table.constraints {
-            if let ConstraintKind::Check { expression } = &constraint.kind
-                && is_it(expression, Purpose::Check)?
-            {
-                found.push(Dependent::Constraint(table.clone(), constraint.clone()));
-            }
-        }
-        for index in &table.indexes {
-            let mut is_user = match &index.predicate {
-                Some(predicate) => is_it(predicate, Purpose::IndexPredicate)?,
-                None => false,
-            };
-            for key in &index.keys {
-                if let IndexSource::Expression(text) = &key.source {
-                    is_user = is_user || is_it(text, Purpose::Index)?;
-                }
-            }
-            if is_user {
-                found.push(Dependent::Index(table.clone(), index.clone()));
             }
         }
         Ok(found)
@@ -648,6 +621,7 @@ fn is_silent(dependent: &Dependent, seen: &HashSet<(u32, u16)>) -> bool {
         | Dependent::Column(table, _)
         | Dependent::Default(table, _)
         | Dependent::Index(table, _) => seen.contains(&age_of(table.id)),
+        Dependent::DomainCheck(user, _) => seen.contains(&(user.id, 0)),
         Dependent::View(_)
         | Dependent::Child(_)
         | Dependent::Schema(_)

@@ -36,7 +36,7 @@ use crate::Executor;
 use crate::catalog::registry::{Object, REGISTRY};
 use crate::catalog::{Catalog, Claim, Relation, RelationKind};
 use crate::statement::{Execution, Parsed, StatementContext};
-use crate::{Severity, SqlError, SqlResult, SqlState};
+use crate::{Severity, SqlError, SqlResult, SqlState, Type};
 
 /// What a running statement has come to.
 #[derive(Default)]
@@ -50,6 +50,8 @@ pub(super) struct Draft {
     claims: Vec<Claim>,
     /// Relations that the statement has locked itself.
     locked: Vec<u32>,
+    /// Foreign keys to validate when the statement has made all its changes: table and constraint.
+    references: Vec<(u32, u32)>,
     notices: Vec<(Severity, SqlError)>,
     /// The transaction's own catalog, as it was read to look again.
     own: Option<Arc<Catalog>>,
@@ -57,7 +59,7 @@ pub(super) struct Draft {
     newer: Option<Arc<Catalog>>,
 }
 
-/// Runs `command`, which is the tree of `statement`.
+/// Runs `command`, which is the tree of `statement` and has parameters of these types.
 ///
 /// # Errors
 /// PostgreSQL's, with position where it gives one; 0A000 for what is not supported.
@@ -66,9 +68,10 @@ pub fn run<'a>(
     context: &'a StatementContext,
     statement: &'a Parsed,
     command: &'a Command,
+    parameters: &'a [Type],
 ) -> BoxFuture<'a, SqlResult<Execution>> {
     // Boxed here, so that the crates above do not compile the future's code.
-    Box::pin(attempt_until_settled(planner, context, statement, command))
+    Box::pin(attempt_until_settled(planner, context, statement, command, parameters))
 }
 
 async fn attempt_until_settled(
@@ -76,12 +79,16 @@ async fn attempt_until_settled(
     context: &StatementContext,
     statement: &Parsed,
     command: &Command,
+    parameters: &[Type],
 ) -> SqlResult<Execution> {
     let mut context = context.clone();
     let mark = context.transaction.savepoint();
     loop {
         let (ended, draft) = {
-            let ddl = Ddl::new(planner, &context, statement, command);
+            let ddl = Ddl {
+                parameters,
+                ..Ddl::new(planner, &context, statement, command)
+            };
             (ddl.attempt().await, ddl.draft.into_inner())
         };
         let Some(newer) = draft.newer else {
@@ -103,6 +110,7 @@ impl Ddl<'_> {
     /// Runs the statement, and writes what it has changed if that may stand.
     async fn attempt(&self) -> SqlResult<Execution> {
         let tag = self.run().boxed().await?;
+        self.complete().boxed().await?;
         let (rows, claims, unlocked) = {
             let mut draft = self.draft.lock();
             let mut claims = std::mem::take(&mut draft.claims);
@@ -123,6 +131,44 @@ impl Ddl<'_> {
             self.context.transaction.write(REGISTRY, &key, write)?;
         }
         Ok(execution)
+    }
+
+    /// Does what needs all changes of the statement: values of changed row types, and the rows of foreign keys.
+    async fn complete(&self) -> SqlResult<()> {
+        self.reshape_values().await?;
+        let references = std::mem::take(&mut self.draft.lock().references);
+        self.validate_references(&references).await
+    }
+
+    /// Writes what was dropped at COMMIT, without claims and without notices.
+    pub(super) async fn write_unclaimed(&self) -> SqlResult<()> {
+        self.complete().boxed().await?;
+        let rows = std::mem::take(&mut self.draft.lock().rows);
+        for (key, write) in rows {
+            self.context.transaction.write(REGISTRY, &key, write)?;
+        }
+        Ok(())
+    }
+
+    /// Has a foreign key validated at the end of the statement: until then the referenced table may lack partitions or keys.
+    pub(super) fn validate_later(&self, table: u32, constraint: u32) {
+        let references = &mut self.draft.lock().references;
+        if !references.contains(&(table, constraint)) {
+            references.push((table, constraint));
+        }
+    }
+
+    /// The relations that the statement has made or changed so far.
+    pub(super) fn drafted(&self) -> Vec<Arc<Relation>> {
+        self.draft.lock().relations.values().flatten().cloned().collect()
+    }
+
+    /// The catalog with the relations that the statement has made or changed so far.
+    pub(super) fn catalog_so_far(&self) -> Arc<Catalog> {
+        let mut catalog = Catalog::clone(self.catalog());
+        self.drafted().into_iter().for_each(|relation| catalog.add(relation));
+        catalog.is_private = true;
+        Arc::new(catalog)
     }
 
     /// Whether it is a relation that others lock when they read or change it.

@@ -291,6 +291,10 @@ impl Ddl<'_> {
             if role.superuser {
                 self.check_superuser("must be superuser to drop superusers")?;
             }
+            if role.is_predefined() {
+                let message = format!("cannot drop role {name} because it is required by the database system");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
+            }
             let held = self.held_by(role.id);
             if !held.is_empty() {
                 return Err(SqlError::new(
@@ -334,9 +338,12 @@ impl Ddl<'_> {
             held.push((user.id, format!("owner of type {}", user.name)));
         }
         for owner in catalog.roles.values() {
-            // Those of a schema that was dropped are nobody's.
-            let is_there = |schema: u32| schema == 0 || catalog.schemas.contains_key(&schema);
-            for known in owner.default_acls.iter().filter(|known| is_there(known.schema)) {
+            // Those of a schema or database that was dropped are nobody's.
+            let is_there = |known: &&acl::DefaultAcl| {
+                catalog.databases.contains_key(&known.database)
+                    && (known.schema == 0 || catalog.schemas.contains_key(&known.schema))
+            };
+            for known in owner.default_acls.iter().filter(is_there) {
                 let mut items = known.acl.0.iter();
                 let what = match known.class {
                     ObjectClass::Table => "relations",

@@ -1,8 +1,8 @@
-//! CREATE EXTENSION: there is one, which comes with the server. Who asks for another is told what is built in instead.
+//! CREATE EXTENSION: there are two, which come with the server. Who asks for another is told what is built in instead.
 
 use super::Ddl;
 use super::names::fold;
-use crate::catalog::system::EXTENSION_NAME;
+use crate::catalog::system::{EXTENSION_NAME, STATEMENTS_EXTENSION_NAME};
 use crate::parse::ddl::CreateExtension;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -15,6 +15,12 @@ impl Ddl<'_> {
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
             }
             self.notice(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping"));
+            return Ok(());
+        }
+        // Set-up scripts written for PostgreSQL create it, with or without IF NOT EXISTS.
+        if name == STATEMENTS_EXTENSION_NAME {
+            let message = format!("extension \"{name}\" is built into schema pg_catalog, skipping");
+            self.notice(SqlState::DUPLICATE_OBJECT, message);
             return Ok(());
         }
         let hint = match name.as_str() {

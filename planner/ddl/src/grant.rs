@@ -83,6 +83,11 @@ impl Ddl<'_> {
     pub(super) fn change_members(&self, grant: &GrantRole) -> SqlResult<()> {
         let (members, change) = (self.grantees(&grant.members)?, grant.action);
         let catalog = self.catalog();
+        let grantor = grant.grantor.as_ref().map(|role| self.role_id(&self.role_name(role)));
+        let grantor = grantor.transpose()?.unwrap_or_else(|| self.owner());
+        if grantor != self.owner() && change.is_grant() {
+            self.check_superuser("must be superuser to set grantor")?;
+        }
         let mut changed: Vec<Role> = Vec::new();
         for role in &grant.roles {
             let group = self.role_named(&fold(role))?;
@@ -93,7 +98,7 @@ impl Ddl<'_> {
                 let known = catalog.roles.get(member).ok_or_else(|| {
                     SqlError::new(SqlState::SYNTAX_ERROR, "role \"public\" cannot be a member of any role")
                 })?;
-                if catalog.roles_of(group).contains(member) && change.is_grant() {
+                if catalog.memberships_of(group).contains(member) && change.is_grant() {
                     return Err(SqlError::new(
                         SqlState::INVALID_GRANT_OPERATION,
                         format!("role \"{}\" is a member of role \"{}\"", named(group), named(*member)),
@@ -105,7 +110,7 @@ impl Ddl<'_> {
                 });
                 change_member(
                     &mut changed[place],
-                    group,
+                    (group, grantor),
                     change,
                     |message| {
                         let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
@@ -266,7 +271,13 @@ impl Ddl<'_> {
     }
 }
 
-fn change_member(role: &mut Role, group: u32, change: GrantAction, notice: impl Fn(String), group_name: &str) {
+fn change_member(
+    role: &mut Role,
+    (group, grantor): (u32, u32),
+    change: GrantAction,
+    notice: impl Fn(String),
+    group_name: &str,
+) {
     let is_member = role.member_of.contains(&group);
     match change {
         GrantAction::Grant { with_option } => {
@@ -275,7 +286,9 @@ fn change_member(role: &mut Role, group: u32, change: GrantAction, notice: impl 
                     "role \"{}\" is already a member of role \"{group_name}\"",
                     role.name
                 ));
+                return;
             }
+            super::role::note_grantor(role, group, grantor);
             if !is_member {
                 role.member_of.push(group);
             }
@@ -293,6 +306,7 @@ fn change_member(role: &mut Role, group: u32, change: GrantAction, notice: impl 
             role.admin_of.retain(|known| *known != group);
             if !option_only {
                 role.member_of.retain(|known| *known != group);
+                role.grantors.remove(&group);
             }
         }
     }

@@ -1,20 +1,20 @@
-//! What a new table has of its parents: columns, checks, indexes and foreign keys.
+//! What a new table has of its parents: columns and checks. The keys of a partition are in `partition_keys`.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use sqlparser::ast::{DataType, ObjectName};
 use txn::Mode;
 
 use super::Ddl;
-use super::like::Like;
+use super::inherit_rules::{check_merged_generation, check_partition_column};
 use super::names::fold;
 use crate::bind::Purpose;
-use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, Origin, Relation};
+use crate::catalog::{Column, Constraint, ConstraintKind, Origin, Relation};
+use crate::eval::SessionView;
 use crate::parse::ddl::{ColumnDef, CreateTable, TableConstraint};
+use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, types};
 use planner_binder::deparse::expression;
-use planner_binder::partition::Mapping;
 
 impl Ddl<'_> {
     /// The tables that a new one inherits from, locked.
@@ -42,7 +42,7 @@ impl Ddl<'_> {
     /// A table that others may inherit from, which only its owner has them do: who reads it reads them.
     pub(super) fn inheritable(&self, name: &ObjectName) -> SqlResult<Arc<Relation>> {
         let parent = self.find(name)?.clone();
-        if parent.kind != crate::catalog::RelationKind::Table {
+        if parent.kind != crate::catalog::RelationKind::Table || parent.is_materialized() {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("inherited relation \"{}\" is not a table or foreign table", parent.name),
@@ -76,7 +76,14 @@ impl Ddl<'_> {
                             SqlState::SUCCESSFUL_COMPLETION,
                             format!("merging multiple inherited definitions of column \"{}\"", column.name),
                         );
-                        merge_types(known, column, "inherited column")?;
+                        merge_types(known, column, "inherited column", &*self.context.session)?;
+                        if known.generated != column.generated {
+                            let message = format!("inherited column \"{}\" has a generation conflict", known.name);
+                            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+                        }
+                        if known.default.is_none() {
+                            known.default = inherited(column, is_partition).default;
+                        }
                         known.not_null |= column.not_null;
                         known.origin.inherited += 1;
                     }
@@ -106,6 +113,7 @@ impl Ddl<'_> {
         };
         let mut definition = definition.clone();
         if is_untyped {
+            check_partition_column(&definition)?;
             definition.data_type = Some(DataType::Int(None));
         } else {
             self.notice(
@@ -125,12 +133,14 @@ impl Ddl<'_> {
         };
         let column = &mut table.columns[at];
         if !is_untyped {
-            merge_types(column, &own, "column")?;
+            merge_types(column, &own, "column", &*self.context.session)?;
         }
+        check_merged_generation(column, &own)?;
         column.not_null |= own.not_null;
         if own.default.is_some() {
             column.default = own.default;
             column.generated = own.generated;
+            column.identity = own.identity;
         }
         column.origin.is_only_inherited = is_untyped;
         debug_assert!(first <= pending.len(), "constraints are only added");
@@ -166,7 +176,11 @@ impl Ddl<'_> {
                     table.constraints[at].origin.inherited += 1;
                     continue;
                 }
-                table.constraints.push(constraint.inherited(self.allocate_oid().await?));
+                table.constraints.push(Constraint {
+                    // The new table has no rows.
+                    is_unproven: false,
+                    ..constraint.inherited(self.allocate_oid().await?)
+                });
             }
         }
         let mut merged = Vec::new();
@@ -184,7 +198,8 @@ impl Ddl<'_> {
                     SqlState::SUCCESSFUL_COMPLETION,
                     format!("merging constraint \"{name}\" with inherited definition"),
                 );
-                table.constraints[known].origin.is_only_inherited = false;
+                table.constraints[known].origin.is_only_inherited =
+                    parents.iter().any(|parent| parent.is_partitioned());
                 merged.push(at);
             }
         }
@@ -199,119 +214,16 @@ impl Ddl<'_> {
         let ConstraintKind::Check { expression: own } = &table.constraints[at].kind else {
             return false;
         };
+        self.is_same_expression((table, own), (other, text))
+    }
+
+    /// Whether two stored expressions mean the same, over tables with the same columns.
+    pub(super) fn is_same_expression(&self, (table, own): (&Relation, &str), (other, text): (&Relation, &str)) -> bool {
         let (catalog, session) = (self.catalog(), &*self.context.session);
         let shown =
-            |table: &Relation, text: &str| expression::over(catalog, session, table, text, Purpose::Check, false);
+            |table: &Relation, text: &str| expression::over(catalog, session, table, text, Purpose::Using, false);
         // Older versions did not say which schemas functions and types are in.
         own == text || shown(table, own) == shown(other, text)
-    }
-
-    /// Gives a partition the indexes of its parent that it has not.
-    pub(super) async fn inherit_indexes(&self, table: &mut Relation, parent: &Arc<Relation>) -> SqlResult<()> {
-        for index in &parent.indexes {
-            self.inherit_index(table, parent, index).await?;
-        }
-        Ok(())
-    }
-
-    /// Gives a partition an index of its parent; one that it has already belongs to the parent's from here on. Says
-    /// whether it is new.
-    pub(super) async fn inherit_index(
-        &self,
-        table: &mut Relation,
-        parent: &Arc<Relation>,
-        index: &Index,
-    ) -> SqlResult<bool> {
-        let mapping = Mapping::between(parent, table);
-        let constraint_of = |relation: &Relation, id: u32| {
-            relation.constraints.iter().position(|constraint| {
-                matches!(constraint.kind,
-                    ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } if index == id)
-            })
-        };
-        let parent_constraint = constraint_of(parent, index.id).map(|at| parent.constraints[at].id);
-        let fits = |own: &Index| {
-            own.origin.parent.is_none()
-                && is_alike(own, index, &mapping)
-                && constraint_of(table, own.id).is_some() == parent_constraint.is_some()
-        };
-        let found = table.indexes.iter().position(fits);
-        let at = match found {
-            Some(at) => at,
-            None => {
-                let places: HashMap<u16, u16> = (0..parent.columns.len() as u16)
-                    .filter_map(|at| Some((at, mapping.place(at)?)))
-                    .collect();
-                let like = Like::parent(parent.clone(), places);
-                self.copy_index(table, &like, index).await?;
-                table.indexes.len() - 1
-            }
-        };
-        table.indexes[at].origin.parent = Some(index.id);
-        let own = table.indexes[at].id;
-        if let (Some(parent_constraint), Some(at)) = (parent_constraint, constraint_of(table, own)) {
-            table.constraints[at].origin = Origin {
-                parent: Some(parent_constraint),
-                inherited: 1,
-                is_only_inherited: found.is_none(),
-                no_inherit: false,
-            };
-        }
-        Ok(found.is_none())
-    }
-
-    /// Gives a partition the foreign keys of its parent. Says where they begin among its constraints.
-    pub(super) async fn inherit_foreign_keys(&self, table: &mut Relation, parent: &Relation) -> SqlResult<Vec<usize>> {
-        let mut added = Vec::new();
-        for constraint in &parent.constraints {
-            if let Some(at) = self.inherit_foreign_key(table, parent, constraint).await? {
-                added.push(at);
-            }
-        }
-        Ok(added)
-    }
-
-    pub(super) async fn inherit_foreign_key(
-        &self,
-        table: &mut Relation,
-        parent: &Relation,
-        constraint: &Constraint,
-    ) -> SqlResult<Option<usize>> {
-        let mapping = Mapping::between(parent, table);
-        let ConstraintKind::Foreign { columns, table: to, .. } = &constraint.kind else {
-            return Ok(None);
-        };
-        let referenced = self.relation_by_id(*to)?.clone();
-        for member in self.catalog().family_of(referenced.id) {
-            let member = self.relation_by_id(member)?.clone();
-            if member.id != table.id {
-                self.lock_table(&member, Mode::ShareRowExclusive).await?;
-            }
-        }
-        let mut kind = constraint.kind.clone();
-        if let ConstraintKind::Foreign { columns: own, .. } = &mut kind {
-            *own = columns.iter().filter_map(|at| mapping.place(*at)).collect();
-        }
-        let taken: Vec<String> = table.constraints.iter().map(|known| known.name.clone()).collect();
-        let name = match taken.contains(&constraint.name) {
-            false => constraint.name.clone(),
-            true => self.choose_name(table.schema, &table.name, "", "fkey", &taken),
-        };
-        table.constraints.push(Constraint {
-            id: self.allocate_oid().await?,
-            name,
-            kind,
-            deferral: constraint.deferral,
-            is_unproven: constraint.is_unproven,
-            comment: None,
-            origin: Origin {
-                parent: Some(constraint.id),
-                inherited: 1,
-                is_only_inherited: true,
-                no_inherit: false,
-            },
-        });
-        Ok(Some(table.constraints.len() - 1))
     }
 }
 
@@ -336,35 +248,24 @@ pub(super) fn inherited(column: &Column, is_partition: bool) -> Column {
     }
 }
 
-fn merge_types(known: &Column, other: &Column, what: &str) -> SqlResult<()> {
-    if known.ty == other.ty {
+pub(super) fn merge_types(known: &Column, other: &Column, what: &str, session: &dyn SessionView) -> SqlResult<()> {
+    if is_same_type(known, other) {
         return Ok(());
     }
+    let name = |column: &Column| {
+        let domain = column
+            .domain
+            .and_then(|domain| session.object_name(oid::REGTYPE, domain));
+        domain.unwrap_or_else(|| types::format_type(column.ty))
+    };
     Err(SqlError::new(
         SqlState::DATATYPE_MISMATCH,
         format!("{what} \"{}\" has a type conflict", known.name),
     )
-    .detail(format!(
-        "{} versus {}",
-        types::format_type(known.ty),
-        types::format_type(other.ty)
-    )))
+    .detail(format!("{} versus {}", name(known), name(other))))
 }
 
-/// Whether an index of a partition is what an index of its parent would be there.
-fn is_alike(own: &Index, parent: &Index, mapping: &Mapping) -> bool {
-    let is_key = |(own, other): (&crate::catalog::IndexKey, &crate::catalog::IndexKey)| {
-        let is_source = match (&own.source, &other.source) {
-            (IndexSource::Column(own), IndexSource::Column(other)) => mapping.place(*other) == Some(*own),
-            (IndexSource::Expression(own), IndexSource::Expression(other)) => own == other,
-            _ => false,
-        };
-        is_source && (own.descending, own.nulls_first) == (other.descending, other.nulls_first)
-    };
-    own.unique == parent.unique
-        && own.primary == parent.primary
-        && own.nulls_not_distinct == parent.nulls_not_distinct
-        && own.predicate == parent.predicate
-        && own.keys.len() == parent.keys.len()
-        && own.keys.iter().zip(&parent.keys).all(is_key)
+/// Whether two columns have one type, modifier and domain.
+pub(super) fn is_same_type(one: &Column, other: &Column) -> bool {
+    (one.ty, one.domain) == (other.ty, other.domain)
 }

@@ -12,7 +12,10 @@
 #![recursion_limit = "256"]
 
 mod alter_column;
+mod alter_constraint;
+mod alter_index;
 mod alter_table;
+mod analyze;
 mod column_type;
 mod comment;
 mod constraint;
@@ -22,13 +25,16 @@ mod create_type;
 mod database;
 mod default;
 mod default_acl;
+mod definitions;
 mod dependents;
 mod draft;
 mod drop;
 mod extension;
 mod grant;
+mod granularity;
 mod identity;
 mod inherit;
+mod inherit_rules;
 mod known_paths;
 mod like;
 mod lock_table;
@@ -38,10 +44,13 @@ mod owned;
 mod owner;
 mod partition;
 mod partition_bound;
+mod partition_keys;
 mod propagate;
+mod references;
 mod rename_type;
 mod role;
 mod routine;
+mod row_type;
 pub mod scram;
 mod sequence;
 mod settings;
@@ -54,7 +63,7 @@ mod view;
 use planner_binder::{bind, bound, domain, eval, stored};
 use planner_executor::{Executor, breath, catalog, modify, statement};
 use planner_parser as parse;
-use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type, function as functions};
+use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type};
 
 use std::sync::Arc;
 
@@ -77,6 +86,8 @@ pub(crate) struct Ddl<'a> {
     context: &'a StatementContext,
     statement: &'a Parsed,
     command: &'a Command,
+    /// Only CREATE TABLE AS has any.
+    parameters: &'a [Type],
     draft: Mutex<Draft>,
 }
 
@@ -92,6 +103,7 @@ impl<'a> Ddl<'a> {
             context,
             statement,
             command,
+            parameters: &[],
             draft: Mutex::default(),
         }
     }
@@ -102,6 +114,7 @@ impl<'a> Ddl<'a> {
             Command::AlterDatabase(alter) => self.alter_database(alter).await?,
             Command::AlterDefaultPrivileges(alter) => self.change_defaults(alter)?,
             Command::AlterFunction(alter) => self.alter_function(alter)?,
+            Command::AlterIndex(alter) => self.alter_index(alter).await?,
             Command::AlterRole(alter) => self.alter_role(alter)?,
             Command::AlterRoleSetting(alter) => self.alter_role_setting(alter)?,
             Command::AlterSchema(alter) => self.alter_schema(alter)?,
@@ -131,11 +144,12 @@ impl<'a> Ddl<'a> {
             Command::Grant(grant) => self.grant(grant)?,
             Command::GrantRole(grant) => self.change_members(grant)?,
             Command::Lock(lock) => self.lock_tables(lock).await?,
+            Command::Maintain(maintain) => self.maintain(maintain).await?,
             Command::ReassignOwned(reassign) => self.reassign_owned(reassign)?,
             Command::Refresh(refresh) => self.refresh(refresh).await?,
-            Command::RenameIndex(rename) => self.rename_index(rename)?,
             Command::Truncate(truncate) => self.truncate(truncate).await?,
         }
+        self.check_role_exists()?;
         // A statement that fills a new table reports its rows as a query does.
         Ok(match filled {
             Some(count) => Tag::Count(Verb::Select, count),
@@ -148,11 +162,10 @@ impl<'a> Ddl<'a> {
     }
 
     /// Binds a query of the statement.
-    fn bind_query(&self, query: &sqlparser::ast::Query) -> SqlResult<Query> {
-        let mut binder = Binder::new(self.catalog(), &*self.context.session, &[]);
-        Ok(binder
-            .bind_query(query, &self.statement.text, self.statement.offset)?
-            .query)
+    fn bind_query(&self, query: &sqlparser::ast::Query) -> SqlResult<crate::bind::BoundStatement> {
+        let types: Vec<u32> = self.parameters.iter().map(|ty| ty.oid).collect();
+        let mut binder = Binder::new(self.catalog(), &*self.context.session, &types);
+        binder.bind_query(query, &self.statement.text, self.statement.offset)
     }
 
     /// Binds a query of the statement, to be stored.
@@ -195,9 +208,9 @@ impl<'a> Ddl<'a> {
         self.tell(Severity::Notice, SqlError::new(code, message));
     }
 
-    /// OID of the current role, which owns what is created. One that was dropped meanwhile has no rights.
+    /// OID of the current role, which owns what is created.
     fn owner(&self) -> u32 {
-        self.catalog().role_id(&self.context.session.current_user())
+        self.context.session.current_user_oid()
     }
 
     async fn allocate_oid(&self) -> SqlResult<u32> {
@@ -301,10 +314,10 @@ impl<'a> Ddl<'a> {
         }
     }
 
-    /// The role that something is given to, which the current one must have the rights of.
+    /// The role that something is given to, which the current one must be a member of.
     fn new_owner(&self, name: &str) -> SqlResult<u32> {
         let role = self.role_id(name)?;
-        match self.has_role(role) {
+        match self.catalog().is_member(self.owner(), role) {
             true => Ok(role),
             false => Err(SqlError::new(
                 SqlState::INSUFFICIENT_PRIVILEGE,

@@ -7,9 +7,13 @@ use sqlparser::ast::ObjectName;
 
 use super::Ddl;
 use super::create_index::{distinct_label, expression_label};
+use super::inherit::merge_types;
+use super::inherit_rules::check_no_inherit;
 use super::names::position;
 use super::sequence::SequenceBuilder;
-use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexKey, IndexSource, Relation, RelationKind, acl};
+use crate::catalog::{
+    Column, Constraint, ConstraintKind, Index, IndexKey, IndexSource, Origin, Relation, RelationKind, acl,
+};
 use crate::parse::ddl::LikeOptions;
 use crate::{SqlError, SqlResult, SqlState, parse};
 
@@ -55,8 +59,12 @@ impl Ddl<'_> {
         }
         let mut places = HashMap::new();
         for (position, column) in source.live_columns() {
-            self.check_column_name(table, &column.name)?;
-            let attribute = table.columns.len() as u16;
+            let mut known = table.columns.iter();
+            let inherited = known.position(|known| known.name == column.name && known.origin.is_only_inherited);
+            if inherited.is_none() {
+                self.check_column_name(table, &column.name)?;
+            }
+            let attribute = inherited.unwrap_or(table.columns.len()) as u16;
             places.insert(position, attribute);
             let mut copy = Column {
                 not_null: column.not_null,
@@ -88,7 +96,10 @@ impl Ddl<'_> {
             if options.comments {
                 copy.comment.clone_from(&column.comment);
             }
-            table.columns.push(copy);
+            match inherited {
+                Some(at) => self.merge_column(&mut table.columns[at], copy)?,
+                None => table.columns.push(copy),
+            }
         }
         Ok(Like {
             source,
@@ -97,19 +108,41 @@ impl Ddl<'_> {
         })
     }
 
+    /// Makes an inherited column the table's own as well.
+    fn merge_column(&self, inherited: &mut Column, own: Column) -> SqlResult<()> {
+        let message = format!("merging column \"{}\" with inherited definition", own.name);
+        self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
+        merge_types(inherited, &own, "column", &*self.context.session)?;
+        inherited.not_null |= own.not_null;
+        inherited.comment = own.comment;
+        inherited.origin.is_only_inherited = false;
+        if own.default.is_some() && !inherited.generated {
+            (inherited.default, inherited.generated, inherited.identity) = (own.default, own.generated, own.identity);
+        }
+        Ok(())
+    }
+
     /// Copies the constraints and indexes of a LIKE source. Foreign keys are never copied.
     pub(super) async fn finish_like(&self, table: &mut Relation, like: Like) -> SqlResult<()> {
         if like.options.constraints {
             for constraint in &like.source.constraints {
-                let ConstraintKind::Check { .. } = &constraint.kind else {
+                let ConstraintKind::Check { expression } = &constraint.kind else {
                     continue;
                 };
-                if table.constraints.iter().any(|known| known.name == constraint.name) {
+                if let Some(at) = table.constraints.iter().position(|known| known.name == constraint.name) {
+                    let is_inherited = table.constraints[at].origin.is_only_inherited;
+                    if is_inherited && self.is_same_check(table, at, (&*like.source, expression.as_str())) {
+                        let message = format!("merging constraint \"{}\" with inherited definition", constraint.name);
+                        self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
+                        table.constraints[at].origin.is_only_inherited = false;
+                        continue;
+                    }
                     return Err(SqlError::new(
                         SqlState::DUPLICATE_OBJECT,
                         format!("check constraint \"{}\" already exists", constraint.name),
                     ));
                 }
+                check_no_inherit(table, constraint.origin.no_inherit)?;
                 table.constraints.push(Constraint {
                     id: self.allocate_oid().await?,
                     name: constraint.name.clone(),
@@ -117,7 +150,10 @@ impl Ddl<'_> {
                     deferral: constraint.deferral,
                     is_unproven: false,
                     comment: constraint.comment.clone().filter(|_| like.options.comments),
-                    origin: Default::default(),
+                    origin: Origin {
+                        no_inherit: constraint.origin.no_inherit,
+                        ..Origin::default()
+                    },
                 });
             }
         }

@@ -1,5 +1,6 @@
 //! LOCK TABLE: PostgreSQL's eight table modes, held to the end of the transaction.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use txn::{LockName, LockRequest, LockWait, Mode};
@@ -32,26 +33,34 @@ impl Ddl<'_> {
     /// A table itself; of a view, the tables it reads, as PostgreSQL locks them too. 42501 if a role has none of the wanted
     /// privileges; for what a view reads its owner is asked.
     fn tables_below(&self, relation: Arc<Relation>, role: u32, wanted: Privileges) -> SqlResult<Vec<Arc<Relation>>> {
-        let is_lockable = matches!(relation.kind, RelationKind::Table | RelationKind::View);
-        if is_lockable && !self.catalog().may(role, relation.guarded(), wanted) {
-            return Err(acl::denied(relation.word(), &relation.name));
-        }
-        match (relation.kind, &relation.view) {
-            (RelationKind::Table, _) => Ok(vec![relation]),
-            (RelationKind::View, Some(view)) => {
-                let names = stored::relations_of(self.catalog(), &*self.context.session, view)?;
-                let mut tables = Vec::new();
-                for id in names {
-                    let read = self.relation_by_id(id)?.clone();
-                    tables.extend(self.tables_below(read, relation.owner, wanted)?);
-                }
-                Ok(tables)
+        let (mut tables, mut open) = (Vec::new(), vec![(relation, role)]);
+        // Views may name each other.
+        let mut seen = HashSet::new();
+        while let Some((relation, role)) = open.pop() {
+            let is_lockable = matches!(relation.kind, RelationKind::Table | RelationKind::View);
+            if is_lockable && !self.catalog().may(role, relation.guarded(), wanted) {
+                return Err(acl::denied(relation.word(), &relation.name));
             }
-            _ => Err(SqlError::new(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("\"{}\" is not a table or view", relation.name),
-            )),
+            match (relation.kind, &relation.view) {
+                _ if !seen.insert(relation.id) => {}
+                (RelationKind::Table, _) => tables.push(relation),
+                (RelationKind::View, Some(view)) => {
+                    let names = stored::relations_of(self.catalog(), &*self.context.session, view)?;
+                    let first = open.len();
+                    for id in names {
+                        open.push((self.relation_by_id(id)?.clone(), relation.owner));
+                    }
+                    open[first..].reverse();
+                }
+                _ => {
+                    return Err(SqlError::new(
+                        SqlState::WRONG_OBJECT_TYPE,
+                        format!("\"{}\" is not a table or view", relation.name),
+                    ));
+                }
+            }
         }
+        Ok(tables)
     }
 
     async fn lock_one(&self, table: &Relation, mode: Mode, nowait: bool) -> SqlResult<()> {

@@ -3,6 +3,7 @@
 //! One is a table with the text of its query, so that indexes, scans, locks and storage know of nothing else. Only REFRESH
 //! changes its rows.
 
+use planner_executor::session::AsOwner;
 use txn::Mode;
 
 use super::Ddl;
@@ -45,7 +46,10 @@ impl Ddl<'_> {
         if is_empty {
             return Ok(None);
         }
+        // Binding a query in order to store it checks no privileges.
+        self.bind_query(&create.query)?;
         let ids: Vec<_> = bound.columns.iter().map(|column| column.id).collect();
+        let _owner = AsOwner::enter(&*self.context.session, table.owner);
         let count = self.planner.fill_table(self.context, &table, &bound.rel, &ids).await?;
         Ok(Some(count))
     }
@@ -74,8 +78,17 @@ impl Ddl<'_> {
         }
         let mut table = Relation::clone(&found);
         table.is_unpopulated = is_empty;
-        self.put_relation(&table)?;
+        // The statement that calls a function goes on with the catalog that it was planned for.
+        if !self.context.calls.is_in_function() {
+            self.put_relation(&table)?;
+        } else if found.is_unpopulated != is_empty {
+            return Err(SqlError::unsupported(
+                "changing whether a materialized view is populated from within a function",
+            ));
+        }
         if !is_empty {
+            // The owner wrote the query and can read the result, so it must not gain the privileges of whoever refreshes.
+            let _owner = AsOwner::enter(&*self.context.session, found.owner);
             for statement in parse::parse(found.view.as_deref().unwrap_or_default())? {
                 let binder = Binder::new(self.catalog(), &*self.context.session, &[]);
                 let query = binder.for_owner_of(found.id).bind_statement(&statement)?.query;

@@ -2,6 +2,7 @@
 
 use super::Ddl;
 use super::names::fold;
+use crate::bind::Site;
 use crate::catalog::registry::Object;
 use crate::catalog::{Relation, Schema, UserType, acl};
 use crate::parse::ddl::{AlterSchema, SchemaChange};
@@ -82,6 +83,15 @@ impl Ddl<'_> {
             let mut changed = UserType::clone(user);
             if changed.change_texts(|text| rename(text, "domain", &user.name))? {
                 self.put(Object::Type(changed))?;
+            }
+        }
+        for routine in catalog.routines.values().filter(|routine| is_near(routine.schema)) {
+            let mut rewrite = |text: &str, _: Site<'_>| -> SqlResult<Option<String>> {
+                let mut text = text.to_owned();
+                Ok(rename(&mut text, "function", &routine.name)?.then_some(text))
+            };
+            if let Some(routine) = stored::rewrite_routine(routine, &mut rewrite)? {
+                self.put(Object::Routine(routine))?;
             }
         }
         Ok(())

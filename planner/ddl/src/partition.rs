@@ -6,13 +6,16 @@ use sqlparser::ast::ObjectName;
 use txn::Mode;
 
 use super::Ddl;
+use super::inherit::is_same_type;
+use super::inherit_rules::check_mergeable;
 use crate::catalog::{BoundText, Catalog, ConstraintKind, Origin, Relation};
 use crate::eval::EvalContext;
+use crate::modify::deferred::check_unused;
 use crate::modify::violation::name_table;
 use crate::parse::ddl::{HierarchyChange, PartitionBound};
 use crate::{SqlError, SqlResult, SqlState};
 use planner_binder::partition::routing::decode;
-use planner_binder::partition::{Bounds, Mapping, Routing};
+use planner_binder::partition::{Bounds, Mapping, PartitionConstraint, Routing};
 
 impl Ddl<'_> {
     pub(super) async fn change_hierarchy(&self, table: &ObjectName, change: &HierarchyChange) -> SqlResult<()> {
@@ -40,6 +43,16 @@ impl Ddl<'_> {
         self.lock_table(&parent, Mode::AccessExclusive).await?;
         let found = self.find_table(name)?.clone();
         self.check_owner(&found)?;
+        if found.is_materialized() {
+            let message = format!(
+                "ALTER action ATTACH PARTITION cannot be performed on relation \"{}\"",
+                found.name
+            );
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                .detail("This operation is not supported for materialized views."));
+        }
+        self.check_parent_persistence(&found, &parent, "attach")?;
+        check_unused(&*self.context.session, &found, "ALTER TABLE")?;
         if found.is_partition() {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -89,28 +102,14 @@ impl Ddl<'_> {
         self.check_rows_of_partition(&parent, &table, &bound).await?;
         table.family.parents = vec![parent.id];
         table.family.bound = Some(bound);
-        self.adopt_keys(&mut table, &parent).await?;
-        self.put_relation(&table)?;
+        for column in table.columns.iter_mut().filter(|column| !column.dropped) {
+            column.origin.is_only_inherited = true;
+        }
+        for constraint in &mut table.constraints {
+            constraint.origin.is_only_inherited = constraint.origin.inherited > 0;
+        }
+        self.adopt_keys(table, &parent).await?;
         self.put_relation(&parent)
-    }
-
-    /// Gives a new partition what its parent's indexes and foreign keys demand, and checks its rows.
-    async fn adopt_keys(&self, table: &mut Relation, parent: &Arc<Relation>) -> SqlResult<()> {
-        for index in &parent.indexes {
-            let first = table.constraints.len();
-            if !self.inherit_index(table, parent, index).await? {
-                continue;
-            }
-            if table.constraints.len() > first {
-                self.validate_added(table, first).await?;
-            } else if let Some(own) = table.indexes.last().cloned() {
-                self.fill_index(table, &own).await?;
-            }
-        }
-        for at in self.inherit_foreign_keys(table, parent).await? {
-            self.validate_constraint(table, at).await?;
-        }
-        Ok(())
     }
 
     /// Every row of a table must be one that its new parent would send to it.
@@ -134,17 +133,19 @@ impl Ddl<'_> {
             parameters: &[],
             outer: &[],
         };
+        let outer = PartitionConstraint::new(self.catalog(), &*self.context.session, parent)?;
         let leaves = planner_binder::partition::routing::members(self.catalog(), &Arc::new(table.clone()))?.tables;
         for leaf in leaves {
             let mapping = Mapping::between(parent, &leaf);
             self.for_each_row(&leaf, |_, row| {
-                let key = routing.key(&mapping.to_parent(&row), &context)?;
+                let row = mapping.to_parent(&row);
+                let key = routing.key(&row, &context)?;
                 // What another partition takes is nothing for the default one.
                 let fits = match is_default {
                     true => routing.bounds.find(&key).is_none(),
                     false => own.find(&key).is_some(),
                 };
-                if fits {
+                if fits && outer.holds(&row, &context)? {
                     return Ok(());
                 }
                 Err(SqlError::new(
@@ -166,12 +167,11 @@ impl Ddl<'_> {
         let mismatch = |message: String| SqlError::new(SqlState::DATATYPE_MISMATCH, message);
         for (_, wanted) in parent.live_columns() {
             let name = table.name.clone();
-            let found = table
-                .columns
-                .iter_mut()
-                .find(|column| !column.dropped && column.name == wanted.name)
+            let (at, found) = table
+                .live_columns()
+                .find(|(_, column)| column.name == wanted.name)
                 .ok_or_else(|| mismatch(format!("child table is missing column \"{}\"", wanted.name)))?;
-            if found.ty != wanted.ty {
+            if !is_same_type(found, wanted) {
                 return Err(mismatch(format!(
                     "child table \"{name}\" has different type for column \"{}\"",
                     wanted.name
@@ -189,7 +189,15 @@ impl Ddl<'_> {
                     wanted.name
                 )));
             }
-            found.origin.inherited += 1;
+            if let (true, Some(own), Some(other)) = (wanted.generated, &found.default, &wanted.default)
+                && !self.is_same_expression((&*table, own.as_str()), (parent, other.as_str()))
+            {
+                return Err(mismatch(format!(
+                    "column \"{}\" in child table has a conflicting generation expression",
+                    wanted.name
+                )));
+            }
+            table.columns[usize::from(at)].origin.inherited += 1;
         }
         for wanted in &parent.constraints {
             let ConstraintKind::Check { expression } = &wanted.kind else {
@@ -209,6 +217,8 @@ impl Ddl<'_> {
                     table.name, wanted.name
                 )));
             }
+            let place = format!("child table \"{}\"", table.name);
+            check_mergeable(&table.constraints[at], wanted.is_unproven, &place)?;
             table.constraints[at].origin.inherited += 1;
         }
         Ok(())
@@ -238,6 +248,7 @@ impl Ddl<'_> {
         }
         self.lock_table(&parent, Mode::AccessExclusive).await?;
         self.lock_table(&found, Mode::AccessExclusive).await?;
+        self.check_no_deferred_reference(&parent)?;
         let mut table = Relation::clone(&found);
         table.family.parents.clear();
         table.family.bound = None;
@@ -252,6 +263,19 @@ impl Ddl<'_> {
             .await?;
         self.put_relation(&table)?;
         self.put_relation(&parent)
+    }
+
+    /// 55006 while a deferred check waits to look for children in a partitioned table: it would miss those that are detached.
+    fn check_no_deferred_reference(&self, parent: &Relation) -> SqlResult<()> {
+        for constraint in &parent.constraints {
+            let ConstraintKind::Foreign { table, .. } = constraint.kind else {
+                continue;
+            };
+            for member in self.catalog().family_of(table) {
+                check_unused(&*self.context.session, self.relation_by_id(member)?, "ALTER TABLE")?;
+            }
+        }
+        Ok(())
     }
 
     /// Refuses to take rows from a partitioned table that foreign keys refer to.
@@ -303,6 +327,7 @@ impl Ddl<'_> {
                 format!("cannot change inheritance of {what}"),
             ));
         }
+        self.check_parent_persistence(&found, &parent, "attach")?;
         if found.family.parents.contains(&parent.id) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_TABLE,
@@ -352,7 +377,14 @@ impl Ddl<'_> {
             column.origin.inherited = column.origin.inherited.saturating_sub(1);
             column.origin.is_only_inherited &= column.origin.inherited > 0;
         }
-        for constraint in &mut table.constraints {
+        let is_given = |name: &str| {
+            let mut checks = parent
+                .constraints
+                .iter()
+                .filter(|known| matches!(known.kind, ConstraintKind::Check { .. }));
+            checks.any(|known| known.name == name && !known.origin.no_inherit)
+        };
+        for constraint in table.constraints.iter_mut().filter(|own| is_given(&own.name)) {
             constraint.origin.inherited = constraint.origin.inherited.saturating_sub(1);
             constraint.origin.is_only_inherited &= constraint.origin.inherited > 0;
         }

@@ -10,7 +10,6 @@ use crate::catalog::{
     BoundText, EdgeText, IndexSource, PartitionKey, PartitionKeyPart, Relation, RelationKind, Strategy,
 };
 use crate::eval::EvalContext;
-use crate::eval::session::FixedSession;
 use crate::modify::program::row_program;
 use crate::modify::violation::name_table;
 use crate::parse::ddl::{PartitionBound, PartitionBy, RangeValue};
@@ -53,6 +52,10 @@ impl Ddl<'_> {
         let mut parts = Vec::with_capacity(by.keys.len());
         for expr in &by.keys {
             parts.push(self.partition_key_part(table, expr)?);
+        }
+        if let Some(at) = parts.iter().position(|part| part.ty.oid == types::oid::RECORD) {
+            let message = format!("partition key column {} has pseudo-type record", at + 1);
+            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
         }
         if strategy != Strategy::Hash && parts.iter().any(|part| types::user::is_enum(part.ty.oid)) {
             return Err(
@@ -105,18 +108,13 @@ impl Ddl<'_> {
         let bound = self.expression_over(table, &text, Purpose::Index).map_err(|error| {
             error.with_message(|message| message.replace("index expressions", "partition key expressions"))
         })?;
+        let message = "functions in partition key expression must be marked IMMUTABLE";
+        self.check_immutable(table, &text, Purpose::Index, message)?;
         if bound.expr.columns().is_empty() {
             return Err(SqlError::new(
                 SqlState::INVALID_OBJECT_DEFINITION,
                 "cannot use constant expression as partition key",
             ));
-        }
-        if bound.expr.is_volatile() {
-            return Err(SqlError::new(
-                SqlState::INVALID_OBJECT_DEFINITION,
-                "functions in partition key expression must be marked IMMUTABLE",
-            )
-            .at(position(expr)));
         }
         check_class(bound.expr.ty)?;
         Ok(PartitionKeyPart {
@@ -243,14 +241,14 @@ impl Ddl<'_> {
         let ty = key.parts[at].ty;
         let name = match &key.parts[at].source {
             IndexSource::Column(column) => parent.columns[usize::from(*column)].name.clone(),
-            IndexSource::Expression(text) => text.clone(),
+            IndexSource::Expression(text) => stored::text_sql(self.catalog(), &*self.context.session, text),
         };
         let nothing = Relation::system_placeholder();
         let program = row_program(
             self.catalog(),
             &*self.context.session,
             &nothing,
-            &expr.to_string(),
+            &crate::parse::print(expr),
             Purpose::Default,
             Some(ty),
         )
@@ -281,9 +279,7 @@ impl Ddl<'_> {
         if value.is_null() {
             return Ok(None);
         }
-        let mut text = String::new();
-        types::output(ty, &value, &FixedSession::default(), &mut text)?;
-        Ok(Some(text))
+        stored::value_text(ty, &value, &*self.context.session).map(Some)
     }
 
     /// Checks a new bound against the partitions that exist, and the default partition's rows against it.
@@ -351,7 +347,7 @@ impl Ddl<'_> {
                         SqlState::CHECK_VIOLATION,
                         format!(
                             "updated partition constraint for default partition \"{}\" would be violated by some row",
-                            leaf.name
+                            default.name
                         ),
                     )
                     .object(|object| name_table(object, &leaf, &*self.context.session))),

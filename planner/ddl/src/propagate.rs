@@ -8,72 +8,18 @@ use sqlparser::ast::Ident;
 use txn::Mode;
 
 use super::Ddl;
-use super::alter_table::{check_not_in_key, find_column};
+use super::alter_table::{find_column, in_passes};
 use super::column_type::NewType;
-use super::inherit::inherited;
+use super::inherit::{inherited, is_same_type};
+use super::inherit_rules::check_mergeable;
 use super::names::fold;
-use crate::catalog::{Column, Constraint, ConstraintKind, Index, IndexSource, PartitionKeyPart, Relation};
-use crate::parse::ddl::{AlterTable, AlterTableAction, ColumnChange, TableConstraint};
+use crate::catalog::{Column, Constraint, ConstraintKind, IndexSource, PartitionKeyPart, Relation};
+use crate::modify::deferred::check_unused;
+use crate::parse::ddl::{AlterTable, AlterTableAction, ColumnChange, IdentityChange};
 use crate::{SqlError, SqlResult, SqlState};
 use planner_binder::deparse::objects as deparse;
 
 impl Ddl<'_> {
-    /// Refuses what may be done to the parent only.
-    pub(super) fn check_inherited(&self, table: &Relation, operation: &AlterTableAction) -> SqlResult<()> {
-        let refuse = |message: String| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
-        let is_inherited = |name: &Ident| {
-            let name = fold(name);
-            let column = table.live_columns().find(|(_, column)| column.name == name);
-            column.is_some_and(|(_, column)| column.origin.inherited > 0)
-        };
-        match operation {
-            AlterTableAction::AddColumn { .. } if table.is_partition() => Err(SqlError::new(
-                SqlState::WRONG_OBJECT_TYPE,
-                "cannot add column to a partition",
-            )),
-            AlterTableAction::DropColumn { name, .. } if is_inherited(name) => {
-                refuse(format!("cannot drop inherited column \"{}\"", fold(name)))
-            }
-            AlterTableAction::RenameColumn { old, .. } if is_inherited(old) => {
-                refuse(format!("cannot rename inherited column \"{}\"", fold(old)))
-            }
-            AlterTableAction::DropConstraint { name, .. } => {
-                let name = fold(name);
-                let found = table.constraints.iter().find(|constraint| constraint.name == name);
-                match found.is_some_and(|constraint| constraint.origin.inherited > 0) {
-                    true => refuse(format!(
-                        "cannot drop inherited constraint \"{name}\" of relation \"{}\"",
-                        table.name
-                    )),
-                    false => Ok(()),
-                }
-            }
-            AlterTableAction::AlterColumn { name, change } => match change {
-                ColumnChange::SetType { .. } if is_inherited(name) => {
-                    refuse(format!("cannot alter inherited column \"{}\"", fold(name)))
-                }
-                ColumnChange::DropNotNull if table.is_partition() => {
-                    let parent = table
-                        .family
-                        .parents
-                        .first()
-                        .and_then(|id| self.catalog().relations.get(id));
-                    let name = fold(name);
-                    let demanded = parent.and_then(|parent| {
-                        let column = parent.live_columns().find(|(_, column)| column.name == name);
-                        column.map(|(_, column)| column.not_null)
-                    });
-                    match demanded {
-                        Some(true) => refuse(format!("column \"{name}\" is marked NOT NULL in parent table")),
-                        _ => Ok(()),
-                    }
-                }
-                _ => Ok(()),
-            },
-            _ => Ok(()),
-        }
-    }
-
     /// Refuses to `drop` or `alter` a column that a table is partitioned by.
     pub(super) fn check_not_partitioned_by(&self, table: &Relation, at: u16, verb: &str) -> SqlResult<()> {
         let is_part = |part: &PartitionKeyPart| match &part.source {
@@ -115,6 +61,7 @@ impl Ddl<'_> {
                 self.check_owner(&before)?;
             }
             self.lock_table(&before, Mode::AccessExclusive).await?;
+            check_unused(&*self.context.session, &before, "ALTER TABLE")?;
             let mut table = Relation::clone(&before);
             self.lose_constraints(&mut table, old, new);
             self.lose_columns(&mut table, old, new, alter).await?;
@@ -124,9 +71,12 @@ impl Ddl<'_> {
                 Box::pin(self.alter_types(&mut table, &before, &types)).await?;
             }
             self.change_columns(&mut table, old, new).await?;
+            if !alter.only {
+                self.repeat_column_changes(&mut table, alter).await?;
+            }
             self.add_constraints_of(&mut table, old, new).await?;
             if new.is_partitioned() {
-                self.change_indexes(&mut table, old, &Arc::new(new.clone()), is_cascade(alter))
+                self.change_indexes(&mut table, old, &Arc::new(new.clone()), alter)
                     .await?;
             }
             self.put_relation(&table)?;
@@ -192,7 +142,7 @@ impl Ddl<'_> {
             };
             let origin = &mut table.columns[usize::from(at)].origin;
             origin.inherited = origin.inherited.saturating_sub(1);
-            if origin.inherited == 0 && origin.is_only_inherited {
+            if origin.inherited == 0 && (origin.is_only_inherited || new.is_partitioned()) {
                 let named = dropped.iter().find(|(dropped, _)| dropped == name);
                 let cascade = named.is_none_or(|(_, cascade)| *cascade);
                 self.drop_column(table, at, cascade).await?;
@@ -213,15 +163,10 @@ impl Ddl<'_> {
                 self.alter_rename_column(table, &Ident::with_quote('"', from), &Ident::with_quote('"', to))?;
             }
             let column = &mut table.columns[usize::from(at)];
-            if before.default != after.default && after.identity.is_none() {
-                column.default.clone_from(&after.default);
-            }
-            if before.not_null != after.not_null {
-                column.not_null = after.not_null;
-                match after.not_null {
-                    true => self.validate_not_null(table, at).await?,
-                    false => check_not_in_key(table, at)?,
-                }
+            // A new primary key does this without naming it.
+            if after.not_null && !before.not_null && !column.not_null {
+                column.not_null = true;
+                self.validate_not_null(table, at).await?;
             }
         }
         for column in new
@@ -235,10 +180,40 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    /// Applies the statement's changes of defaults and NOT NULL, which a child needs even if they left the parent as it was.
+    async fn repeat_column_changes(&self, table: &mut Relation, alter: &AlterTable) -> SqlResult<()> {
+        for action in in_passes(&alter.actions) {
+            let AlterTableAction::AlterColumn { name, change } = action else {
+                continue;
+            };
+            let is_repeated = matches!(
+                change,
+                ColumnChange::SetDefault(_)
+                    | ColumnChange::DropDefault
+                    | ColumnChange::SetNotNull
+                    | ColumnChange::DropNotNull
+            );
+            let Some(at) = find_column(table, &fold(name)) else {
+                continue;
+            };
+            let column = &table.columns[usize::from(at)];
+            let is_done = column.not_null && matches!(change, ColumnChange::SetNotNull);
+            let drops_expression = matches!(change, ColumnChange::Identity(IdentityChange::DropExpression { .. }));
+            if (is_repeated && !is_done) || (drops_expression && column.generated) {
+                Box::pin(self.alter_column(table, name, change)).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn add_inherited_column(&self, table: &mut Relation, column: &Column, is_partition: bool) -> SqlResult<()> {
+        if column.identity.is_some() {
+            let message = "cannot recursively add identity column to table that has child tables";
+            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+        }
         if let Some(at) = find_column(table, &column.name) {
             let known = &mut table.columns[usize::from(at)];
-            if known.ty != column.ty {
+            if !is_same_type(known, column) {
                 return Err(SqlError::new(
                     SqlState::DATATYPE_MISMATCH,
                     format!(
@@ -255,12 +230,16 @@ impl Ddl<'_> {
             self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
             return Ok(());
         }
+        if self.catalog().default_of(column).is_some() {
+            self.check_row_type_unused(table)?;
+        }
         let at = table.columns.len() as u16;
         table.columns.push(inherited(column, is_partition));
         let is_stable = self.fill_missing(table, at)?;
         if !is_stable {
             self.rewrite_column(table, at).await?;
-        } else if column.not_null && table.columns[usize::from(at)].missing.is_none() {
+        }
+        if column.not_null && table.columns[usize::from(at)].missing.is_none() {
             self.validate_not_null(table, at).await?;
         }
         self.validate_domain(table, at).await
@@ -283,12 +262,14 @@ impl Ddl<'_> {
                     // A renamed check is renamed everywhere; other constraints of partitions have names of their own.
                     if is_check {
                         table.constraints[at].name.clone_from(&after.name);
+                    } else if before.deferral != after.deferral {
+                        table.constraints[at].deferral = after.deferral;
                     }
                 }
                 None => {
                     let own = &mut table.constraints[at].origin;
                     own.inherited = own.inherited.saturating_sub(1);
-                    if own.inherited == 0 && own.is_only_inherited {
+                    if own.inherited == 0 && (own.is_only_inherited || (new.is_partitioned() && !is_check)) {
                         table.constraints.remove(at);
                     } else {
                         own.is_only_inherited &= own.inherited > 0;
@@ -316,7 +297,13 @@ impl Ddl<'_> {
                                 ),
                             ));
                         }
-                        table.constraints[at].origin.inherited += 1;
+                        let place = format!("relation \"{}\"", table.name);
+                        check_mergeable(&table.constraints[at], constraint.is_unproven, &place)?;
+                        let origin = &mut table.constraints[at].origin;
+                        origin.inherited += 1;
+                        origin.is_only_inherited |= new.is_partitioned();
+                        let message = format!("merging constraint \"{}\" with inherited definition", constraint.name);
+                        self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
                         continue;
                     }
                     table.constraints.push(constraint.inherited(self.allocate_oid().await?));
@@ -343,23 +330,15 @@ impl Ddl<'_> {
         table: &mut Relation,
         old: &Relation,
         new: &Arc<Relation>,
-        cascade: bool,
+        alter: &AlterTable,
     ) -> SqlResult<()> {
         let has = |relation: &Relation, id: u32| relation.indexes.iter().any(|index| index.id == id);
         for before in old.indexes.iter().filter(|index| !has(new, index.id)) {
-            self.drop_index_of(table, before.id, cascade).await?;
+            self.drop_index_of(table, before.id, is_cascade(alter)).await?;
         }
-        let added: Vec<&Index> = new.indexes.iter().filter(|index| !has(old, index.id)).collect();
-        for index in added {
-            let first = table.constraints.len();
-            if !self.inherit_index(table, new, index).await? {
-                continue;
-            }
-            if table.constraints.len() > first {
-                self.validate_added(table, first).await?;
-            } else if let Some(own) = table.indexes.last().cloned() {
-                self.fill_index(table, &own).await?;
-            }
+        // With ONLY, ALTER INDEX attaches the partitions' indexes later.
+        for index in new.indexes.iter().filter(|index| !alter.only && !has(old, index.id)) {
+            self.extend_index(table, new, index).await?;
         }
         Ok(())
     }
@@ -392,39 +371,6 @@ impl Ddl<'_> {
         }
         Ok(())
     }
-}
-
-/// Refuses to do to a parent only what its children have to follow.
-pub(super) fn check_only(table: &Relation, operation: &AlterTableAction) -> SqlResult<()> {
-    let is_inherited = |name: &Ident| {
-        let name = fold(name);
-        let is_check = |known: &Constraint| matches!(known.kind, ConstraintKind::Check { .. });
-        let mut checks = table.constraints.iter().filter(|known| is_check(known));
-        checks.any(|known| known.name == name && !known.origin.no_inherit)
-    };
-    let message = match operation {
-        AlterTableAction::AddColumn { .. } => "column must be added to child tables too".to_owned(),
-        AlterTableAction::AddConstraint {
-            constraint: TableConstraint::Check(check),
-            ..
-        } if !check.no_inherit => "constraint must be added to child tables too".to_owned(),
-        AlterTableAction::RenameColumn { old, .. } => {
-            format!("inherited column \"{}\" must be renamed in child tables too", fold(old))
-        }
-        AlterTableAction::RenameConstraint { old, .. } if is_inherited(old) => format!(
-            "inherited constraint \"{}\" must be renamed in child tables too",
-            fold(old)
-        ),
-        AlterTableAction::AlterColumn {
-            name,
-            change: ColumnChange::SetType { .. },
-        } => format!(
-            "type of inherited column \"{}\" must be changed in child tables too",
-            fold(name)
-        ),
-        _ => return Ok(()),
-    };
-    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
 }
 
 /// Whether a statement drops anything with CASCADE.

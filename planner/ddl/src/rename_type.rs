@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use super::Ddl;
-use crate::bind::{Binder, Purpose};
+use crate::bind::{Clock, Definition, Site};
 use crate::catalog::registry::Object;
-use crate::catalog::{Catalog, FIRST_USER_OID, Relation, RelationKind, Routine, RoutineBody, UserType, UserTypeKind};
-use crate::{SqlError, SqlResult, Type, domain, parse, stored, types};
-use planner_binder::deparse::expression;
+use crate::catalog::{Catalog, FIRST_USER_OID, Relation, RelationKind, UserType};
+use crate::{SqlResult, stored, types};
 
 impl Ddl<'_> {
     /// Writes a type's new name wherever the old one is stored.
@@ -43,11 +42,8 @@ impl Ddl<'_> {
             }
         }
         for routine in catalog.routines.values().filter(|routine| is_near(routine.schema)) {
-            let mut routine = Routine::clone(routine);
-            // Bodies in quotes stay as they were written, as in PostgreSQL.
-            if let RoutineBody::Return(text) = &mut routine.body
-                && rename(text)?
-            {
+            let mut rename = |text: &str, _: Site<'_>| stored::rename_type(text, (&home.name, old), new);
+            if let Some(routine) = stored::rewrite_routine(routine, &mut rename)? {
                 self.put(Object::Routine(routine))?;
             }
         }
@@ -61,55 +57,29 @@ impl Ddl<'_> {
         newer.add_type(Arc::new(renamed.clone()));
         let newer = Arc::new(newer);
         let quoted = old.replace('\'', "''");
-        // What an expression was bound to is written with the labels that the session sees.
-        let follow = |over: &Relation, text: &mut String, target: Option<Type>| -> SqlResult<bool> {
-            if !text.contains(&quoted) {
-                return Ok(false);
+        // What a text was bound to is written with the labels that the session sees.
+        let mut follow = |text: &str, site: Site<'_>| -> SqlResult<Option<String>> {
+            // In an array or a row, quotes and backslashes are escaped once more.
+            if !text.contains(&quoted) && !old.contains(['"', '\\']) {
+                return Ok(None);
             }
-            let bound = stored::expression_over(catalog, session, over, text, Purpose::Using, target)?;
-            let write = || expression::written(session, over, &bound, false);
-            let (before, after) = (write(), self.seeing(&newer, write));
-            if before == after {
-                return Ok(false);
-            }
-            let mut expr = parse::parse_expression(&after)?;
-            stored::qualify(catalog, session, &mut expr);
-            *text = expr.to_string();
-            Ok(true)
+            let definition = Definition::bind(catalog, session, text, site).ok();
+            let write = |definition: Definition| definition.resolved(catalog, session, Clock::Running);
+            Ok(definition.map(|definition| self.seeing(&newer, || write(definition))))
         };
         let database = |schema: u32| catalog.schemas.get(&schema).map(|schema| schema.database);
         let is_near = |schema: u32| database(schema) == database(renamed.schema);
-        let nothing = Relation::system_placeholder();
         for relation in catalog.relations.values().filter(|relation| is_near(relation.schema)) {
-            let mut changed = Relation::clone(relation);
-            let mut is_changed = false;
-            for text in changed.row_texts_mut() {
-                is_changed |= follow(relation, text, None)?;
-            }
+            let rewritten = stored::rewrite_relation(relation, &mut follow)?;
+            let mut is_changed = rewritten.is_some();
+            let mut changed = rewritten.unwrap_or_else(|| Relation::clone(relation));
             for column in changed.columns.iter_mut().filter(|column| !column.dropped) {
-                if let Some(text) = column.default.as_mut().filter(|_| !column.generated) {
-                    is_changed |= follow(&nothing, text, Some(column.ty))?;
-                }
                 // The value of rows that are older than the column.
                 if let Some(text) = column.missing.as_mut().filter(|_| column.ty.oid >= FIRST_USER_OID) {
                     let value = types::input(column.ty, text, session)?;
-                    let mut after = String::new();
-                    self.seeing(&newer, || types::output(column.ty, &value, session, &mut after))?;
+                    let after = self.seeing(&newer, || stored::value_text(column.ty, &value, session))?;
                     is_changed |= *text != after;
                     *text = after;
-                }
-            }
-            if let Some(query) = relation.view.as_deref().filter(|query| query.contains(&quoted)) {
-                let bind = || -> SqlResult<()> {
-                    for statement in parse::parse(query)? {
-                        Binder::new(&newer, session, &[]).bind_statement(&statement)?;
-                    }
-                    Ok(())
-                };
-                if self.seeing(&newer, bind).is_err() {
-                    let (word, name) = (relation.word(), &relation.name);
-                    let what = format!("renaming label \"{old}\", which {word} \"{name}\" names,");
-                    return Err(SqlError::unsupported(what));
                 }
             }
             if is_changed {
@@ -117,18 +87,13 @@ impl Ddl<'_> {
             }
         }
         for user in catalog.types.values().filter(|user| is_near(user.schema)) {
-            let mut user = UserType::clone(user);
-            if let UserTypeKind::Domain(domain) = &mut user.kind {
-                let (value, mut is_changed) = (domain::value_row(domain.base), false);
-                for check in &mut domain.checks {
-                    is_changed |= follow(&value, &mut check.expression, None)?;
-                }
-                if let Some(default) = &mut domain.default {
-                    is_changed |= follow(&nothing, default, Some(domain.base))?;
-                }
-                if is_changed {
-                    self.put(Object::Type(user))?;
-                }
+            if let Some(user) = stored::rewrite_type(user, &mut follow)? {
+                self.put(Object::Type(user))?;
+            }
+        }
+        for routine in catalog.routines.values().filter(|routine| is_near(routine.schema)) {
+            if let Some(routine) = stored::rewrite_routine(routine, &mut follow)? {
+                self.put(Object::Routine(routine))?;
             }
         }
         Ok(())

@@ -7,19 +7,16 @@ use sqlparser::ast::DataType;
 use super::Ddl;
 use super::dependents::Dependent;
 use super::names::{fold, ident_position};
-use crate::bind::{Binder, Purpose};
-use crate::bound::visit::for_each_rel;
-use crate::bound::visit::{for_each_expr, for_each_own_expr};
-use crate::bound::{self, ExprKind, Rel};
+use crate::bind::{Binder, Purpose, Site};
 use crate::catalog::acl::ObjectClass;
 use crate::catalog::registry::Object;
-use crate::catalog::{ArgMode, Relation, RelationKind, Routine, RoutineArg, RoutineBody, acl};
+use crate::catalog::{ArgMode, Relation, Routine, RoutineArg, RoutineBody, acl};
 use crate::parse::ddl::{
     AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
     FunctionName, FunctionResult, Parallel, Volatility,
 };
 use crate::types::{self, oid};
-use crate::{SqlError, SqlResult, SqlState, Type, parse};
+use crate::{SqlError, SqlResult, SqlState, Type, parse, stored};
 use planner_binder::deparse::signature;
 use planner_executor::routine::bind_statements;
 
@@ -78,6 +75,10 @@ impl Ddl<'_> {
         let is_generic = |ty: u32| types::info(ty).is_some_and(|info| info.kind == b'p');
         if is_checked && !types.iter().any(|ty| is_generic(*ty)) {
             self.check_body(&routine)?;
+        }
+        let mut routine = routine;
+        if let RoutineBody::Return(text) = &routine.body {
+            routine.body = RoutineBody::Return(self.resolved(text, Site::Return(&routine)));
         }
         if known.is_some() {
             // What was compiled with the old body is compiled again.
@@ -141,11 +142,18 @@ impl Ddl<'_> {
             if !mode.is_input() && arg.default.is_some() {
                 return refuse("only input parameters can have default values");
             }
+            let ty = self.routine_type(&arg.data_type)?;
+            let default = arg.default.as_ref().map(|default| self.default_text(default, ty));
+            if let Some(text) = &default {
+                let (catalog, session) = (self.catalog(), &*self.context.session);
+                let nothing = Relation::system_placeholder();
+                stored::expression_over(catalog, session, &nothing, text, Purpose::Default, Some(ty))?;
+            }
             args.push(RoutineArg {
                 name,
-                ty: self.routine_type(&arg.data_type)?,
+                ty,
                 mode,
-                default: arg.default.as_ref().map(|default| self.default_text(default)),
+                default,
             });
         }
         Ok(args)
@@ -339,57 +347,11 @@ impl Ddl<'_> {
         format!("function {call}")
     }
 
-    /// Views, defaults, constraints and indexes that call a function.
+    /// The objects whose definitions call a function.
     pub(super) fn users_of_routine(&self, routine: &Routine) -> SqlResult<Vec<Dependent>> {
-        let mut found = Vec::new();
-        let name = routine.name.as_str();
-        let database = |schema: u32| self.catalog().schemas.get(&schema).map(|schema| schema.database);
-        let own = database(routine.schema);
-        let relations = self.catalog().relations.values();
-        for relation in relations.filter(|relation| database(relation.schema) == own) {
-            if let Some(text) = relation.view.as_deref().filter(|text| text.contains(name))
-                && self.query_calls(text, routine.id)?
-            {
-                found.push(Dependent::View(relation.clone()));
-                continue;
-            }
-            if relation.kind != RelationKind::Table {
-                continue;
-            }
-            let nothing = Relation::system_placeholder();
-            found.extend(self.parts_with(relation, |text, purpose| {
-                if !text.contains(name) {
-                    return Ok(false);
-                }
-                let over: &Relation = match purpose {
-                    Purpose::Default => &nothing,
-                    Purpose::Check | Purpose::Index | Purpose::IndexPredicate | Purpose::Generated | Purpose::Using => {
-                        relation
-                    }
-                };
-                let bound = self.expression_over(over, text, purpose)?;
-                Ok(calls_in(&bound.expr, routine.id))
-            })?);
-        }
-        Ok(found)
-    }
-
-    fn query_calls(&self, text: &str, routine: u32) -> SqlResult<bool> {
-        let mut is_found = false;
-        for statement in parse::parse(text)? {
-            let binder = Binder::new(self.catalog(), &*self.context.session, &[]);
-            let bound = binder.keeping(routine).bind_statement(&statement)?;
-            for_each_rel(&bound.query.rel, &mut |rel| {
-                let is_it = |call: &bound::FunctionCall| call.function.oid == routine;
-                is_found |= match rel {
-                    Rel::FunctionScan { calls, .. } => calls.iter().any(|(call, _)| is_it(call)),
-                    Rel::ProjectSet { calls, .. } => calls.iter().any(|(call, _)| is_it(call)),
-                    _ => false,
-                };
-                for_each_own_expr(rel, &mut |expr| is_found |= calls_in(expr, routine));
-            });
-        }
-        Ok(is_found)
+        let mut users = self.definitions_with(|text| stored::calls(text, routine.id))?;
+        users.retain(|user| !matches!(user, Dependent::Routine(other) if other.id == routine.id));
+        Ok(users)
     }
 
     pub(super) fn comment_function(&self, function: &FunctionName, comment: Option<String>) -> SqlResult<()> {
@@ -408,13 +370,6 @@ impl Ddl<'_> {
                 let owner = self.new_owner_of(role)?;
                 self.check_taker((routine.owner, owner), routine.schema)?;
                 acl::give(&mut routine.owner, routine.acl.as_mut(), owner);
-            }
-            FunctionChange::RenameTo(_) | FunctionChange::SetSchema(_)
-                if !self.users_of_routine(&routine)?.is_empty() =>
-            {
-                return Err(SqlError::unsupported(
-                    "renaming a function that views, defaults or indexes call",
-                ));
             }
             FunctionChange::RenameTo(new_name) => {
                 self.check_in_schema(routine.schema)?;
@@ -447,17 +402,9 @@ impl Ddl<'_> {
     }
 }
 
-fn calls_in(expr: &bound::Expr, routine: u32) -> bool {
-    let mut is_found = false;
-    for_each_expr(expr, &mut |part| {
-        is_found |= matches!(part.kind, ExprKind::Call { function, .. } if function.oid == routine);
-    });
-    is_found
-}
-
 fn body(written: Option<&FunctionBody>) -> SqlResult<RoutineBody> {
     match written {
-        Some(FunctionBody::Return(expression)) => Ok(RoutineBody::Return(expression.to_string())),
+        Some(FunctionBody::Return(expression)) => Ok(RoutineBody::Return(parse::print(expression))),
         Some(FunctionBody::Text(text)) => Ok(RoutineBody::Statements(text.clone())),
         None => Err(SqlError::new(
             SqlState::INVALID_FUNCTION_DEFINITION,

@@ -42,6 +42,7 @@ impl Ddl<'_> {
         let database = alter.database.as_ref().map(|name| self.database_named(name));
         let id = database.transpose()?.map_or(0, |database| database.id);
         let mut role = self.role_named(&self.role_name(role))?.clone();
+        super::role::check_alterable(&role)?;
         if role.superuser {
             self.check_superuser("must be superuser to alter superusers")?;
         }

@@ -11,14 +11,17 @@ use futures::future::BoxFuture;
 use sqlparser::ast::ObjectName;
 use txn::{LockName, LockRequest, LockWait, Mode, Transaction, TransactionOptions};
 
-use super::Ddl;
+use super::dependents::Dependent;
 use super::known_paths::forget_documents;
 use super::names::position;
+use super::{Command, Ddl};
 use crate::Executor;
 use crate::catalog::acl;
 use crate::catalog::registry::{self, Object};
 use crate::catalog::{Catalog, OnCommit, Relation, RelationKind, Schema, TEMPORARY_PREFIX};
-use crate::statement::StatementContext;
+use crate::parse::Statement;
+use crate::parse::ddl::{DropClass, DropObjects};
+use crate::statement::{Parsed, StatementContext};
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
@@ -70,14 +73,17 @@ impl Ddl<'_> {
         Ok((schema, relation))
     }
 
+    pub(super) fn is_temporary(&self, relation: &Relation) -> bool {
+        // A schema that is not in the catalog yet is the one that this very statement made.
+        self.catalog()
+            .schemas
+            .get(&relation.schema)
+            .is_none_or(Schema::is_temporary)
+    }
+
     /// 42P16 for a foreign key between a temporary and a permanent table.
     pub(super) fn check_persistence(&self, table: &Relation, parent: &Relation) -> SqlResult<()> {
-        let is_temporary = |relation: &Relation| match self.catalog().schemas.get(&relation.schema) {
-            Some(schema) => schema.is_temporary(),
-            // Not in the catalog yet: the schema this very statement made.
-            None => true,
-        };
-        let message = match (is_temporary(table), is_temporary(parent)) {
+        let message = match (self.is_temporary(table), self.is_temporary(parent)) {
             (false, true) => "constraints on permanent tables may reference only permanent tables",
             (true, false) => "constraints on temporary tables may reference only temporary tables",
             _ => return Ok(()),
@@ -90,8 +96,11 @@ impl Ddl<'_> {
 ///
 /// # Errors
 /// What the locks and the writes report.
-pub fn on_commit_temporary(context: &StatementContext) -> BoxFuture<'_, SqlResult<bool>> {
-    on_commit(context).boxed()
+pub fn on_commit_temporary<'a>(
+    executor: &'a Arc<Executor>,
+    context: &'a StatementContext,
+) -> BoxFuture<'a, SqlResult<bool>> {
+    on_commit(executor, context).boxed()
 }
 
 /// Removes a session's temporary objects inside its transaction (DISCARD TEMP).
@@ -145,25 +154,61 @@ async fn drop_schemas(executor: &Executor, has_ended: &(dyn Fn(u32) -> bool + Sy
     Ok(())
 }
 
-async fn on_commit(context: &StatementContext) -> SqlResult<bool> {
+async fn on_commit(executor: &Arc<Executor>, context: &StatementContext) -> SqlResult<bool> {
     let Some(schema) = context.catalog.temporary_schema(&*context.session) else {
         return Ok(false);
     };
-    let mut dropped = false;
-    for relation in context.catalog.inside(schema.id) {
-        match relation.on_commit {
-            OnCommit::PreserveRows => {}
-            OnCommit::DeleteRows => clear(&context.transaction, relation).await?,
-            OnCommit::Drop => {
-                clear(&context.transaction, relation).await?;
-                for dependent in with_owned(&context.catalog, relation) {
-                    registry::remove(&context.transaction, &Object::Relation(Box::new(dependent)))?;
-                }
-                dropped = true;
-            }
-        }
+    let catalog = &context.catalog;
+    let with = |action: OnCommit| {
+        catalog
+            .inside(schema.id)
+            .filter(move |relation| relation.on_commit == action)
+    };
+    for table in with(OnCommit::DeleteRows) {
+        check_emptied_together(catalog, table)?;
+        clear(&context.transaction, table).await?;
     }
-    Ok(dropped)
+    let doomed: Vec<Dependent> = with(OnCommit::Drop).cloned().map(Dependent::Content).collect();
+    if doomed.is_empty() {
+        return Ok(false);
+    }
+    // It is DROP TABLE … CASCADE, whatever role the session has by now.
+    let command = Arc::new(Command::Drop(DropObjects {
+        class: DropClass::Table,
+        names: Vec::new(),
+        if_exists: false,
+        cascade: true,
+    }));
+    let statement = Parsed {
+        ast: Arc::new(Statement::Ddl(command.clone())),
+        text: "COMMIT".into(),
+        offset: 0,
+    };
+    let ddl = Ddl::new(executor, context, &statement, &command);
+    ddl.drop_all(doomed, true).await?;
+    ddl.write_unclaimed().await?;
+    Ok(true)
+}
+
+/// 0A000 if ON COMMIT DELETE ROWS would take the parents of rows that stay.
+fn check_emptied_together(catalog: &Catalog, table: &Relation) -> SqlResult<()> {
+    let referred = catalog.ancestors_of(table.id).into_iter().chain([table.id]);
+    let children = referred.filter_map(|id| catalog.referencing.get(&id)).flatten();
+    let mut children = children.filter_map(|id| catalog.relations.get(id));
+    let Some(child) = children.find(|child| !child.is_partitioned() && child.on_commit != OnCommit::DeleteRows) else {
+        return Ok(());
+    };
+    if table.is_partitioned() {
+        return Ok(());
+    }
+    let (child, table) = (&child.name, &table.name);
+    Err(SqlError::new(
+        SqlState::FEATURE_NOT_SUPPORTED,
+        "unsupported ON COMMIT and foreign key combination",
+    )
+    .detail(format!(
+        "Table \"{child}\" references \"{table}\", but they do not have the same ON COMMIT setting."
+    )))
 }
 
 async fn discard(transaction: &Transaction, catalog: &Catalog, schema: &Schema) -> SqlResult<()> {
@@ -172,17 +217,6 @@ async fn discard(transaction: &Transaction, catalog: &Catalog, schema: &Schema) 
         registry::remove(transaction, &Object::Relation(Box::new(Relation::clone(relation))))?;
     }
     Ok(())
-}
-
-/// A table and its sequences.
-fn with_owned(catalog: &Catalog, table: &Arc<Relation>) -> Vec<Relation> {
-    let owned = catalog.inside(table.schema).filter(|relation| {
-        let sequence = relation.sequence.as_ref();
-        sequence
-            .and_then(|sequence| sequence.owned_by)
-            .is_some_and(|(owner, _)| owner == table.id)
-    });
-    owned.chain([table]).map(|relation| Relation::clone(relation)).collect()
 }
 
 async fn clear(transaction: &Transaction, relation: &Relation) -> SqlResult<()> {

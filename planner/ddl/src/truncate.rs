@@ -57,15 +57,21 @@ impl Ddl<'_> {
                         child.name
                     )));
                 }
-                let notice = SqlError::new(
-                    SqlState::SUCCESSFUL_COMPLETION,
-                    format!("truncate cascades to table \"{}\"", child.name),
-                );
-                self.tell(Severity::Notice, notice);
                 self.check_privilege(child.guarded(), &child.name, acl::TRUNCATE)?;
-                for member in self.catalog().family_of(child.id) {
+                // Partitions have the foreign key too; tables that inherit do not, and keep their rows.
+                let members = match child.is_partitioned() {
+                    true => self.catalog().family_of(child.id),
+                    false => vec![child.id],
+                };
+                for member in members {
                     if !tables.iter().any(|known| known.id == member) {
-                        tables.push(self.relation_by_id(member)?.clone());
+                        let member = self.relation_by_id(member)?.clone();
+                        let message = format!("truncate cascades to table \"{}\"", member.name);
+                        self.tell(
+                            Severity::Notice,
+                            SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message),
+                        );
+                        tables.push(member);
                     }
                 }
             }
@@ -84,7 +90,7 @@ impl Ddl<'_> {
                 self.restart_sequences(table).await?;
             }
         }
-        Ok(())
+        tables.iter().try_for_each(|table| self.forget_row_count(table.id))
     }
 
     async fn restart_sequences(&self, table: &Relation) -> SqlResult<()> {

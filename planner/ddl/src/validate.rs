@@ -12,13 +12,13 @@ use super::Ddl;
 use super::alter_table::value_at;
 use crate::bind::Purpose;
 use crate::breath::Breath;
-use crate::catalog::{Catalog, Constraint, ConstraintKind, Index, Relation};
+use crate::catalog::{Constraint, ConstraintKind, Index, Relation};
 use crate::eval::EvalContext;
 use crate::modify::program::{TableProgram, row_program};
 use crate::modify::violation::{describe_values, name_table};
 use crate::modify::writer::Writer;
 use crate::modify::{derive, index};
-use crate::{SqlError, SqlResult, SqlState, domain, stored, types};
+use crate::{SqlError, SqlResult, SqlState, domain, stored};
 use planner_binder::deparse::objects::index_keys;
 
 impl Ddl<'_> {
@@ -30,7 +30,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn program_of(&self, table: &Relation) -> SqlResult<TableProgram> {
+    pub(super) fn program_of(&self, table: &Relation) -> SqlResult<TableProgram> {
         TableProgram::new(self.catalog(), &*self.context.session, &Arc::new(table.clone()))
     }
 
@@ -217,41 +217,11 @@ impl Ddl<'_> {
                 })
                 .await
             }
-            ConstraintKind::Foreign { .. } => self.validate_foreign_key(table, at).await,
+            ConstraintKind::Foreign { .. } => {
+                self.validate_later(table.id, constraint.id);
+                Ok(())
+            }
         }
-    }
-
-    async fn validate_foreign_key(&self, table: &Relation, at: usize) -> SqlResult<()> {
-        let mut catalog = self.context.catalog.clone();
-        if matches!(table.constraints[at].kind, ConstraintKind::Foreign { table: parent, .. } if parent == table.id) {
-            // What refers to the table itself refers to it as it is to be.
-            let mut own = Catalog::clone(&catalog);
-            own.add(Arc::new(table.clone()));
-            own.is_private = true;
-            catalog = Arc::new(own);
-        }
-        self.check_references(table, at, catalog).await
-    }
-
-    /// Whether what all rows of a table refer to is there, by the definitions of a catalog.
-    pub(super) async fn check_references(&self, table: &Relation, at: usize, catalog: Arc<Catalog>) -> SqlResult<()> {
-        let mut only = table.clone();
-        only.constraints = vec![table.constraints[at].clone()];
-        only.indexes.clear();
-        let program = Arc::new(self.program_of(&only)?);
-        let mut rows = Vec::new();
-        self.for_each_row(table, |_, row| {
-            rows.push(row);
-            Ok(())
-        })
-        .await?;
-        let mut context = self.context.clone();
-        context.catalog = catalog;
-        let mut writer = Writer::new(self.planner, &context);
-        for row in rows {
-            writer.queue_inserted(&program, &row);
-        }
-        writer.finish().await
     }
 
     pub(super) async fn validate_not_null(&self, table: &Relation, at: u16) -> SqlResult<()> {
@@ -279,7 +249,9 @@ impl Ddl<'_> {
     /// volatile default, a generated column).
     pub(super) fn fill_missing(&self, table: &mut Relation, at: u16) -> SqlResult<bool> {
         let column = &table.columns[at as usize];
-        let Some(text) = &column.default else { return Ok(true) };
+        let Some(text) = self.catalog().default_of(column) else {
+            return Ok(true);
+        };
         let bound = self.expression_over(table, text, Purpose::Generated)?;
         if column.generated || bound.expr.is_volatile() {
             return Ok(false);
@@ -287,9 +259,7 @@ impl Ddl<'_> {
         let ty = column.ty;
         let value = self.planner.default_value(self.context, table, at)?;
         if !value.is_null() {
-            let mut text = String::new();
-            types::output(ty, &value, &*self.context.session, &mut text)?;
-            table.columns[at as usize].missing = Some(text);
+            table.columns[at as usize].missing = Some(stored::value_text(ty, &value, &*self.context.session)?);
         }
         Ok(true)
     }
@@ -297,7 +267,7 @@ impl Ddl<'_> {
     /// Computes a column anew for every row: its default or generation expression.
     pub(super) async fn rewrite_column(&self, table: &Relation, at: u16) -> SqlResult<()> {
         let column = &table.columns[at as usize];
-        let Some(text) = &column.default else {
+        let Some(text) = self.catalog().default_of(column) else {
             return Ok(());
         };
         let program = row_program(
@@ -325,12 +295,18 @@ impl Ddl<'_> {
 
     /// Checks the values that rows have in a new column against its domain.
     pub(super) async fn validate_domain(&self, table: &Relation, at: u16) -> SqlResult<()> {
-        let Some(domain) = table.columns[at as usize].domain else {
+        let column = &table.columns[at as usize];
+        let ty = column.ty.oid;
+        if column.domain.is_none() && !crate::types::is_row(crate::types::element_of(ty).unwrap_or(ty)) {
             return Ok(());
-        };
+        }
         let session = &*self.context.session;
-        self.for_each_row(table, |_, row| domain::check(session, domain, &value_at(&row, at)))
-            .await
+        self.for_each_row(table, |_, row| {
+            let value = value_at(&row, at);
+            column.domain.map_or(Ok(()), |id| domain::check(session, id, &value))?;
+            domain::check_within(session, ty, &value)
+        })
+        .await
     }
 
     /// Stores the rows of a table under its primary key, which was just added, or under row ids, because it has none any more.

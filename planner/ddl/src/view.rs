@@ -160,10 +160,15 @@ impl Ddl<'_> {
         };
         for view in self.views() {
             let read = stored::relations_of(catalog, session, view.view.as_deref().unwrap_or_default())?;
-            if renamed.iter().all(|id| !read.contains(id)) {
+            // A column may also be a field of a value of its table's row type.
+            let may_be_field = matches!(renaming, Renaming::Column { old, .. }
+                if view.view.as_deref().is_some_and(|text| text.contains(old)));
+            if renamed.iter().all(|id| !read.contains(id)) && !may_be_field {
                 continue;
             }
-            if let Some(text) = Binder::new(catalog, session, &[]).renamed_query(&view, renaming)? {
+            if let Some(text) = Binder::new(catalog, session, &[]).renamed_query(&view, renaming)?
+                && (view.view.as_ref() != Some(&text) || !may_be_field)
+            {
                 let mut view = Relation::clone(&view);
                 view.view = Some(text);
                 // The rows of a materialized view are what they were.
@@ -173,7 +178,7 @@ impl Ddl<'_> {
                 }
             }
         }
-        Ok(())
+        self.rename_in_routines(renaming)
     }
 }
 

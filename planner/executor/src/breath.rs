@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
+use crate::relational::memory::HeapWatch;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Longest time a statement computes without letting others of its task look at it.
@@ -16,6 +17,7 @@ pub struct Breath {
     cancel: CancellationToken,
     last: Instant,
     rows: u32,
+    heap: HeapWatch,
 }
 
 impl Breath {
@@ -25,14 +27,16 @@ impl Breath {
             cancel: cancel.clone(),
             last: Instant::now(),
             rows: 0,
+            heap: HeapWatch::start(),
         }
     }
 
     /// Called after each row.
     ///
     /// # Errors
-    /// 57014 if the statement was cancelled.
+    /// 57014 if the statement was cancelled, 53200 if it has exhausted the node's memory.
     pub async fn after_row(&mut self) -> SqlResult<()> {
+        self.heap.check()?;
         self.rows += 1;
         if self.rows < ROWS_PER_LOOK {
             return Ok(());

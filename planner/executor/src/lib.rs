@@ -11,6 +11,7 @@
 
 pub mod breath;
 pub mod catalog;
+pub mod counters;
 mod executor;
 pub mod explain;
 pub mod modify;
@@ -22,7 +23,7 @@ pub mod session;
 pub mod statement;
 pub mod threads;
 
-pub use executor::{Executor, Extensions, SystemRelations};
+pub use executor::{Executor, Extensions, RunDefinition, SystemRelations};
 use planner_binder::{bind, bound, deparse, domain, eval, partition, stored};
 use planner_parser as parse;
 use planner_types::{self as types, SqlError, SqlResult, SqlState, Type, function as functions};

@@ -18,6 +18,7 @@ use crate::relational::{QueryPlan, plan_query};
 use crate::routine::Calls;
 use crate::session::ExecutionSession;
 use crate::{SqlResult, Type};
+use planner_binder::depth::Depth;
 
 /// A bound query, INSERT, UPDATE, DELETE or MERGE.
 pub struct DataStatement {
@@ -29,6 +30,8 @@ pub struct DataStatement {
     pub tables: Arc<[(u32, u64)]>,
     /// What it runs.
     pub plan: DataPlan,
+    /// Depth of its tree.
+    pub depth: Depth,
 }
 
 /// What a statement runs. What is compiled of it at its first run stays with it.
@@ -83,6 +86,7 @@ impl DataStatement {
             columns,
             tables,
             plan,
+            depth: bound.depth,
         }
     }
 

@@ -1,8 +1,7 @@
 //! Threads of large queries.
 //!
-//! All other tasks of a process answer messages in microseconds, Raft's heartbeats among them. On a thread that computes for
-//! milliseconds between two messages a leader would lose its lease; the operating system shares processors more finely than tasks
-//! share a thread.
+//! The tasks of the session threads answer in microseconds, and would wait behind one that computes for milliseconds. The
+//! operating system shares processors more finely than tasks share a thread, and gives these threads a lower priority.
 
 use std::future::Future;
 use std::sync::OnceLock;
@@ -28,7 +27,11 @@ where
     F: Future<Output: Send + 'static> + Send + 'static,
 {
     let threads = THREADS.get_or_init(|| {
-        let runtime = Builder::new_multi_thread().thread_name("query").enable_all().build();
+        let runtime = Builder::new_multi_thread()
+            .thread_name("query")
+            .on_thread_start(storage::priority::lower_this_thread)
+            .enable_all()
+            .build();
         let runtime = runtime.inspect_err(|error| tracing::warn!(%error, "queries get no threads of their own"));
         runtime.ok().map(|runtime| Threads {
             handle: runtime.handle().clone(),

@@ -21,6 +21,7 @@ mod enumeration;
 mod float;
 mod formatting;
 mod integer;
+mod introspection;
 pub mod json;
 mod numeric;
 pub mod operator;
@@ -60,6 +61,7 @@ static FAMILIES: &[&[Function]] = &[
     float::FUNCTIONS,
     formatting::FUNCTIONS,
     integer::FUNCTIONS,
+    introspection::FUNCTIONS,
     numeric::FUNCTIONS,
     regex::FUNCTIONS,
     series::FUNCTIONS,

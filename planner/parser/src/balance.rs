@@ -9,47 +9,61 @@ use crate::types::keywords;
 
 /// Most operators in a row at one level of nesting, AND and OR not counted: the tree is as deep as there are.
 const CHAIN_MAX: usize = 3000;
+/// Most set operations at one level of nesting: each is a level of the tree.
+const SET_OPERATIONS_MAX: usize = 5000;
 /// AND and OR chains are cut into groups of this many operands by parentheses, which keeps the tree shallow.
 pub(super) const GROUP_OPERANDS: usize = 64;
 
+/// What is counted between a pair of brackets, or between CASE and END.
+#[derive(Default)]
+struct Nesting {
+    is_case: bool,
+    /// Operators since the last token that separates operands.
+    operators: usize,
+    /// Those of the levels around it included.
+    set_operations: usize,
+}
+
 /// 54001 for nesting that the parser could only survive by luck.
 pub(crate) fn check_depth(tokens: &[TokenWithSpan]) -> SqlResult<()> {
-    let mut chains = vec![0usize];
+    let (mut outer, mut level) = (Vec::new(), Nesting::default());
     for token in tokens {
-        match &token.token {
-            Token::LParen | Token::LBracket => {
-                chains.push(0);
-                if chains.len() > super::DEPTH_MAX {
-                    return Err(super::too_deep());
-                }
+        let keyword = match &token.token {
+            Token::Word(word) => word.keyword,
+            _ => Keyword::NoKeyword,
+        };
+        match (&token.token, keyword) {
+            (Token::LParen | Token::LBracket, _) | (_, Keyword::CASE) => {
+                let inner = Nesting {
+                    is_case: keyword == Keyword::CASE,
+                    operators: 0,
+                    set_operations: level.set_operations,
+                };
+                outer.push(std::mem::replace(&mut level, inner));
             }
-            Token::RParen | Token::RBracket if chains.len() > 1 => {
-                chains.pop();
+            (Token::RParen | Token::RBracket, _) => level = outer.pop().unwrap_or(level),
+            (_, Keyword::END) if level.is_case => level = outer.pop().unwrap_or(level),
+            (Token::SemiColon, _) => (outer, level) = (Vec::new(), Nesting::default()),
+            (Token::Comma, _)
+            | (_, Keyword::AND | Keyword::OR | Keyword::WHEN | Keyword::SELECT | Keyword::VALUES | Keyword::ON) => {
+                level.operators = 0;
             }
-            Token::Comma => *chains.last_mut().unwrap_or(&mut 0) = 0,
-            Token::Word(word) => match word.keyword {
-                Keyword::AND | Keyword::OR | Keyword::WHEN | Keyword::SELECT | Keyword::VALUES => {
-                    *chains.last_mut().unwrap_or(&mut 0) = 0;
-                }
-                Keyword::NOT => count(&mut chains)?,
-                _ => {}
-            },
-            Token::DoubleColon | Token::Period => count(&mut chains)?,
-            other if forms::operator_name(other).is_some() => count(&mut chains)?,
+            (_, Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT) => level.set_operations += 1,
+            (Token::DoubleColon | Token::Period, _)
+            | (_, Keyword::NOT | Keyword::IS | Keyword::IN | Keyword::COLLATE | Keyword::AT | Keyword::OPERATOR) => {
+                level.operators += 1;
+            }
+            (Token::Word(word), _) if word.quote_style.is_none() && matches!(&*word.value, "isnull" | "notnull") => {
+                level.operators += 1;
+            }
+            (other, _) if forms::operator_name(other).is_some() => level.operators += 1,
             _ => {}
+        }
+        if outer.len() >= super::DEPTH_MAX || level.operators > CHAIN_MAX || level.set_operations > SET_OPERATIONS_MAX {
+            return Err(super::too_deep());
         }
     }
     Ok(())
-}
-
-fn count(chains: &mut [usize]) -> SqlResult<()> {
-    let Some(chain) = chains.last_mut() else { return Ok(()) };
-    *chain += 1;
-    if *chain > CHAIN_MAX {
-        Err(super::too_deep())
-    } else {
-        Ok(())
-    }
 }
 
 /// Puts parentheses into long chains of one of AND, OR at one level: `a OR b OR … ` becomes `(a OR b …) OR (… )`.

@@ -9,7 +9,9 @@ use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt;
 
-use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart, TypedString, UnaryOperator, Value, ValueWithSpan};
+use sqlparser::ast::{
+    DataType, Expr, Ident, ObjectName, ObjectNamePart, TypedString, UnaryOperator, Value, ValueWithSpan,
+};
 use sqlparser::dialect::{Dialect, PostgreSqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
@@ -17,7 +19,7 @@ use sqlparser::tokenizer::{Location, Token};
 
 use super::{forms, infix, special};
 use crate::marker::Marker;
-use crate::types::keywords;
+use crate::types::keywords::{self, Category};
 
 /// Precedence of unary minus: above COLLATE, below subscripts.
 const UNARY_MINUS: u8 = 125;
@@ -126,11 +128,12 @@ impl Dialect for CambiumDialect {
     }
 
     fn is_table_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
-        self.base.is_table_alias(keyword, parser)
+        let is_name = |known: keywords::Keyword| matches!(known.category, Category::Unreserved | Category::ColumnName);
+        !matches!(keyword, Keyword::SET | Keyword::VALUES) && last_keyword(parser).is_none_or(is_name)
     }
 
-    fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
-        self.base.is_column_alias(keyword, parser)
+    fn is_column_alias(&self, _: &Keyword, parser: &mut Parser<'_>) -> bool {
+        last_keyword(parser).is_none_or(|known| known.is_bare_label)
     }
 
     fn identifier_quote_style(&self, identifier: &str) -> Option<char> {
@@ -234,6 +237,14 @@ impl Dialect for CambiumDialect {
     }
 }
 
+/// PostgreSQL's keyword that the parser has just consumed, if it was one.
+fn last_keyword(parser: &Parser<'_>) -> Option<keywords::Keyword> {
+    match &parser.get_current_token().token {
+        Token::Word(word) if word.quote_style.is_none() => keywords::find(&word.value.to_ascii_lowercase()),
+        _ => None,
+    }
+}
+
 /// The start of an expression, or `None` to let sqlparser read it.
 fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
     let token = parser.peek_token_ref();
@@ -241,6 +252,16 @@ fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
     match &token.token {
         Token::Number(..) | Token::SingleQuotedString(_) | Token::DollarQuotedString(_) | Token::Placeholder(_) => {
             literal(parser).map(Some)
+        }
+        Token::NationalStringLiteral(text) => {
+            let value = Value::SingleQuotedString(text.clone());
+            parser.advance_token();
+            let name = ObjectName::from(vec![Ident::with_span(span, "bpchar")]);
+            Ok(Some(Expr::TypedString(TypedString {
+                data_type: DataType::Custom(name, Vec::new()),
+                value: ValueWithSpan { value, span },
+                uses_odbc_syntax: false,
+            })))
         }
         Token::Minus | Token::Plus => {
             let op = if token.token == Token::Minus {
@@ -275,9 +296,12 @@ fn prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
             if let Some(expr) = special::word_prefix(parser, keyword)? {
                 return Ok(Some(expr));
             }
-            let plain = quoted || !special::starts_special_form(keyword);
+            // EXISTS, TRIM and their like are names unless a parenthesis follows.
+            let is_name = !is_reserved && parser.peek_nth_token_ref(1).token != Token::LParen;
+            let plain = quoted || is_name || !special::starts_special_form(keyword);
             match &parser.peek_nth_token_ref(1).token {
                 Token::SingleQuotedString(_) | Token::DollarQuotedString(_) if plain => typed_string(parser).map(Some),
+                Token::Period if is_qualified_typed_string(parser) => typed_string(parser).map(Some),
                 Token::LParen if plain => {
                     let name = ObjectName::from(vec![parser.parse_identifier()?]);
                     // `numeric(5, 2) '1.5'` starts like a call.
@@ -325,7 +349,16 @@ fn literal(parser: &mut Parser<'_>) -> Parse<Expr> {
     }))
 }
 
-/// `type 'text'` of a type written as one word.
+/// Whether `schema.type 'text'` follows.
+fn is_qualified_typed_string(parser: &Parser<'_>) -> bool {
+    matches!(parser.peek_nth_token_ref(2).token, Token::Word(_))
+        && matches!(
+            parser.peek_nth_token_ref(3).token,
+            Token::SingleQuotedString(_) | Token::DollarQuotedString(_)
+        )
+}
+
+/// `type 'text'` of a type written as one name.
 fn typed_string(parser: &mut Parser<'_>) -> Parse<Expr> {
     let data_type = parser.parse_data_type()?;
     let Expr::Value(value) = literal(parser)? else {

@@ -20,7 +20,7 @@ pub fn only(name: &ObjectName) -> (bool, &[ObjectNamePart]) {
 }
 
 /// A plain call.
-pub(crate) fn call_of(name: Ident, args: Vec<Expr>) -> Expr {
+pub fn call_of(name: Ident, args: Vec<Expr>) -> Expr {
     Expr::Function(Function {
         name: ObjectName::from(vec![name]),
         uses_odbc_syntax: false,

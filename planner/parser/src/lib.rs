@@ -9,15 +9,17 @@
 //! The text is read once, by [`lexer`]. PostgreSQL's own parser then checks the tokens (`syntax`) and reports syntax errors.
 //! What passes that check and cannot be parsed here is valid SQL that Cambium lacks, and raises 0A000 (`errors`).
 //!
-//! sqlparser reads queries, DML, expressions and type names. `dialect` and `rewrite` take over where it reads PostgreSQL's SQL
-//! differently or not at all. What its tree has no node for becomes a [`marker`].
+//! sqlparser reads queries, DML, expressions and type names. `clauses`, `rewrite` and `dialect` take over where it reads
+//! PostgreSQL's SQL differently or not at all. What its tree has no node for becomes a [`marker`].
 //!
 //! Limits: nesting is bounded by [`DEPTH_MAX`] and by the stack the parser may grow to, beyond is 54001. A literal may be
 //! as long as the text.
 
 mod balance;
+mod clauses;
 pub mod command;
 mod compose;
+mod cost;
 pub mod ddl;
 mod dialect;
 mod errors;
@@ -28,6 +30,7 @@ pub mod lexer;
 pub mod marker;
 mod merge;
 mod names;
+mod print;
 mod rewrite;
 mod special;
 mod statement;
@@ -45,6 +48,7 @@ use dialect::CambiumDialect;
 use failure::Failure;
 pub use names::fold;
 use planner_types::{self as types, SqlError, SqlResult, SqlState};
+pub use print::print;
 pub use statement::{Parsed, Statement};
 
 /// Deepest nesting of expressions and queries.
@@ -56,6 +60,7 @@ pub const DEPTH_MAX: usize = 3000;
 /// # Errors
 /// 42601 for a syntax error anywhere in the text, as PostgreSQL reports it; then as [`parse()`].
 pub fn parse_input(sql: &str) -> SqlResult<Vec<Parsed>> {
+    cost::check(sql)?;
     let (lexemes, malformed) = lexer::read(sql, lexer::Origin::Client);
     syntax::check(sql, &lexemes, malformed)?;
     statements_of(sql, &lexemes)
@@ -177,7 +182,7 @@ pub fn parse_expression(text: &str) -> SqlResult<sqlparser::ast::Expr> {
 
 /// Parses all of some tokens of a text as an expression.
 fn expression_of(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Expr> {
-    let tokens = rewrite::rewrite(tokens);
+    let tokens = rewrite::rewrite(clauses::rewrite(tokens));
     let dialect = CambiumDialect::new();
     let mut parser = parser(&dialect, tokens);
     let expr = parser
@@ -219,7 +224,7 @@ fn parse_one(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<Statement> {
 
 /// Prepares the tokens of a query, a DML statement or an expression for sqlparser.
 fn query_parser(dialect: &CambiumDialect, tokens: Vec<TokenWithSpan>) -> Result<Parser<'_>, Failure> {
-    let tokens = merge::rewrite(traversal::rewrite(tokens)).map_err(Failure::Unexpected)?;
+    let tokens = merge::rewrite(traversal::rewrite(clauses::rewrite(tokens))).map_err(Failure::Unexpected)?;
     let tokens = rewrite::rewrite(tokens);
     balance::check_depth(&tokens)?;
     Ok(parser(dialect, tokens))

@@ -100,6 +100,7 @@ impl Rewriter<'_> {
                 self.update.push(self.opened.len());
                 self.target();
             }
+            Keyword::FROM if self.is_in_expression() => self.copy(),
             Keyword::FROM | Keyword::WHERE | Keyword::RETURNING => {
                 let depth = self.opened.len();
                 self.update.retain(|&d| d < depth);
@@ -196,19 +197,32 @@ impl Rewriter<'_> {
         }
     }
 
+    /// Whether FROM is part of an expression here, so that no table follows.
+    fn is_in_expression(&self) -> bool {
+        let is_before = |end: usize, keywords: &[Keyword]| {
+            let token = end.checked_sub(1).map(|at| &self.out[at].token);
+            token.is_some_and(|token| keywords.iter().any(|keyword| is_keyword(token, *keyword)))
+        };
+        let end = self.out.len();
+        let functions = [Keyword::EXTRACT, Keyword::SUBSTRING, Keyword::TRIM, Keyword::OVERLAY];
+        (is_before(end, &[Keyword::DISTINCT]) && is_before(end - 1, &[Keyword::IS, Keyword::NOT]))
+            || self.opened.last().is_some_and(|open| is_before(*open, &functions))
+    }
+
     /// Whether TABLE starts a query here.
     fn is_table_command(&self) -> bool {
         if !matches!(self.token(1), Token::Word(_)) {
             return false;
         }
+        let is_insert = || self.out.iter().any(|token| is_keyword(&token.token, Keyword::INSERT));
         match self.out.last().map(|token| &token.token) {
-            None | Some(Token::LParen) => true,
+            None | Some(Token::LParen | Token::RParen) => true,
             Some(Token::Word(word)) => {
-                word.quote_style.is_none()
-                    && matches!(
-                        word.keyword,
-                        Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT | Keyword::ALL | Keyword::AS
-                    )
+                use Keyword as K;
+                matches!(
+                    word.keyword,
+                    K::UNION | K::INTERSECT | K::EXCEPT | K::ALL | K::DISTINCT | K::AS
+                ) || is_insert()
             }
             _ => false,
         }
@@ -221,6 +235,7 @@ impl Rewriter<'_> {
         self.push(Token::Mul, span);
         self.push(Token::make_keyword("FROM"), span);
         self.at += 1;
+        self.table_name();
     }
 
     /// `t *` means `t`.
@@ -234,7 +249,7 @@ impl Rewriter<'_> {
             }
             ahead += 1;
         }
-        if ahead == 0 || self.token(ahead) != &Token::Mul {
+        if ahead % 2 == 0 || self.token(ahead) != &Token::Mul {
             return;
         }
         let ends = match self.token(ahead + 1) {

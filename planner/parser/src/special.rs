@@ -121,7 +121,8 @@ fn interval(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
             Token::SingleQuotedString(_)
         ]
     );
-    if !precise && !matches!(parser.peek_nth_token_ref(1).token, Token::SingleQuotedString(_)) {
+    let next = &parser.peek_nth_token_ref(1).token;
+    if !precise && !matches!(next, Token::SingleQuotedString(_) | Token::DollarQuotedString(_)) {
         return Ok(None);
     }
     parser.advance_token();
@@ -332,6 +333,7 @@ fn string_value(parser: &mut Parser<'_>) -> Parse<Option<ValueWithSpan>> {
     let span = token.span;
     let value = match &token.token {
         Token::SingleQuotedString(text) => Value::SingleQuotedString(text.clone()),
+        Token::DollarQuotedString(text) => Value::DollarQuotedString(text.clone()),
         _ => return Ok(None),
     };
     parser.advance_token();

@@ -12,8 +12,8 @@ use storage::Datum;
 use super::shape::Shape;
 use crate::Type;
 use crate::bind::{Binder, BoundStatement};
-use crate::bound::visit::for_each_own_expr_mut;
 use crate::bound::visit::{for_each_child, for_each_child_mut, for_each_input, for_each_input_mut, for_each_own_expr};
+use crate::bound::visit::{for_each_own_expr_mut, for_each_rel};
 use crate::bound::{Expr, ExprKind, ModifyKind, Rel};
 use crate::catalog::Catalog;
 use crate::eval::SessionView;
@@ -58,9 +58,13 @@ pub(super) struct Lifter<'a> {
 impl Lifter<'_> {
     /// Lifts as many literals as can be, which may be none; `None` if the statement cannot be bound.
     pub(super) fn lift(&self) -> Option<Lifted> {
-        let count = self.shape.literals.len();
         let written = self.bind(Positions::new())?;
-        if count == 0 {
+        written.bound.depth.run(|| self.lift_from(written))
+    }
+
+    fn lift_from(&self, written: Lifted) -> Option<Lifted> {
+        let count = self.shape.literals.len();
+        if count == 0 || has_grouping_sets(&written.bound.query.rel) {
             return Some(written);
         }
         let printed = print(written.bound.clone());
@@ -109,6 +113,15 @@ impl Lifter<'_> {
         fill_rel(&mut filled.query.rel, &values);
         (print(filled) == *written).then_some(lifted)
     }
+}
+
+/// With grouping sets an output that equals a key is NULL in some rows, so any literal may decide more than a value.
+fn has_grouping_sets(rel: &Rel) -> bool {
+    let mut found = false;
+    for_each_rel(rel, &mut |rel| {
+        found |= matches!(rel, Rel::Aggregate { sets, .. } if sets.len() > 1)
+    });
+    found
 }
 
 /// All of a statement as text; where its literals stand is left out.
@@ -173,6 +186,8 @@ fn expr_is_safe(expr: &Expr, is_allowed: bool, fits: &mut Vec<Fit>) -> bool {
             is_safe
         }
         ExprKind::Coerce { base, explicit } => match base.kind {
+            // The fields of an interval type decide how its literal is read: `interval '1' day`.
+            ExprKind::Parameter(_) if expr.ty.oid == oid::INTERVAL => false,
             ExprKind::Parameter(parameter) => {
                 fits.push(Fit {
                     parameter,

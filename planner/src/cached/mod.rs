@@ -13,6 +13,7 @@
 //! Invariants
 //!  K1  A plan found answers exactly as the statement bound anew would, positions of errors included.
 //!  K2  A session whose transaction changed the catalog neither looks here nor leaves anything.
+//!  K3  A statement that read the clock when it was bound (`'now'`, `'today'`) is not kept.
 //!
 //! Limits: [`ENTRY_COUNT_MAX`] entries. When a part is full, what was not used since the last time goes.
 
@@ -21,13 +22,16 @@ mod shape;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use ahash::AHashMap;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use storage::Datum;
+use storage::memory::{self, heap};
 
 use crate::catalog::Catalog;
 use crate::eval::SessionView;
+use crate::parse::lexer::Fingerprint;
 use crate::statement::{Parsed, Planner, Prepared};
 use crate::{SqlError, types};
 use lift::{Fit, Lifter, Positions};
@@ -40,6 +44,10 @@ pub const ENTRY_COUNT_MAX: usize = PART_COUNT * PART_ENTRY_COUNT_MAX;
 /// Maps the entries are spread over, so that sessions seldom meet at one lock.
 const PART_COUNT: usize = 16;
 const PART_ENTRY_COUNT_MAX: usize = 256;
+/// A node with a small memory budget keeps one entry for so many bytes of it.
+const BUDGET_BYTES_PER_ENTRY: usize = 512 << 10;
+/// How often the cache is emptied at most while memory is short.
+const RELEASE_INTERVAL: Duration = Duration::from_secs(1);
 /// Different meanings that are told apart; sessions with yet another one do without the cache.
 const MEANING_COUNT_MAX: usize = 4096;
 
@@ -53,6 +61,8 @@ pub struct CachedStatement {
     pub parsed: Parsed,
     /// As it was bound.
     pub prepared: Prepared,
+    /// What its executions are counted under.
+    pub fingerprint: Fingerprint,
     /// The whole text it was made of.
     text: Arc<str>,
     /// Which literals of the shape became parameters.
@@ -107,6 +117,8 @@ pub struct PlanCache {
     meanings: RwLock<AHashMap<String, u32>>,
     hits: AtomicU64,
     misses: AtomicU64,
+    /// When it was last emptied for lack of memory.
+    released: Mutex<Option<Instant>>,
 }
 
 /// What looking for a simple query's plan gave.
@@ -154,7 +166,20 @@ impl PlanCache {
         &self.parts[self.hasher.hash_one(key) as usize % PART_COUNT]
     }
 
+    /// Empties the cache now and then while the heap is more than half full: a plan can hold a folded constant of any size.
+    fn maybe_release(&self) {
+        if heap::has_room(memory::limits().heap / 2) {
+            return;
+        }
+        let mut released = self.released.lock();
+        if released.is_none_or(|released| released.elapsed() >= RELEASE_INTERVAL) {
+            *released = Some(Instant::now());
+            self.parts.iter().for_each(|part| part.write().clear());
+        }
+    }
+
     fn look<T>(&self, key: &[u8], read: impl FnOnce(&Known) -> T) -> Option<T> {
+        self.maybe_release();
         let part = self.part(key).read();
         let entry = part.get(key)?;
         if !entry.is_used.load(Ordering::Relaxed) {
@@ -165,9 +190,10 @@ impl PlanCache {
 
     fn put(&self, key: &[u8], known: Known) {
         let mut part = self.part(key).write();
-        if part.len() >= PART_ENTRY_COUNT_MAX && !part.contains_key(key) {
+        let count_max = (memory::limits().total / BUDGET_BYTES_PER_ENTRY / PART_COUNT).min(PART_ENTRY_COUNT_MAX);
+        if part.len() >= count_max && !part.contains_key(key) {
             part.retain(|_, entry| entry.is_used.swap(false, Ordering::Relaxed));
-            if part.len() >= PART_ENTRY_COUNT_MAX {
+            if part.len() >= count_max {
                 part.clear();
             }
         }
@@ -269,6 +295,7 @@ impl Planner {
         let statement = CachedStatement {
             parsed: lifted.parsed,
             prepared: Prepared::of(lifted.bound, catalog),
+            fingerprint: Fingerprint::of(text),
             text: text.into(),
             lifted: lifted.literals,
             fits: lifted.fits,
@@ -312,6 +339,7 @@ impl Planner {
         let statement = CachedStatement {
             parsed: parsed.clone(),
             prepared: prepared.clone(),
+            fingerprint: Fingerprint::of(text),
             text: text.into(),
             lifted: Positions::new(),
             fits: Vec::new(),

@@ -50,6 +50,16 @@ impl SessionFacts for CheckSession {
         Some(columns.map(|(_, column)| (column.name.clone(), column.ty)).collect())
     }
 
+    fn composite_domains(&self, row_type: u32) -> Vec<Option<u32>> {
+        let columns = self
+            .catalog
+            .relations
+            .get(&row_type)
+            .into_iter()
+            .flat_map(|relation| relation.live_columns());
+        columns.map(|(_, column)| column.domain).collect()
+    }
+
     fn enum_labels(&self, type_oid: u32) -> SqlResult<Vec<(u32, String)>> {
         user_type::labels(type_oid, self)
     }

@@ -20,7 +20,7 @@ use txn::{CommitPlan, Isolation, RehearsedLock};
 use crate::bound::visit::{for_each_expr, for_each_input, for_each_own_expr};
 use crate::bound::{ExprKind, Rel};
 use crate::statement::{DataPlan, Execution, Planner, Prepared, StatementContext};
-use crate::system::{lock_name, mode_name};
+use crate::system::{mode_name, visible_lock_name};
 use crate::{SqlError, SqlResult};
 
 /// Functions that reach beyond the transaction, whose effects a rehearsal could not undo.
@@ -148,7 +148,7 @@ fn list(shards: &[u32]) -> String {
 fn lines(context: &StatementContext, rehearsed: &[RehearsedLock]) -> Vec<Line> {
     let mut shards: BTreeMap<(String, &'static str), BTreeSet<u32>> = BTreeMap::new();
     for lock in rehearsed {
-        let path = lock_name(&context.catalog, &*context.session, &lock.name);
+        let path = visible_lock_name(&context.catalog, &*context.session, &lock.name);
         shards
             .entry((path, mode_name(lock.mode)))
             .or_default()

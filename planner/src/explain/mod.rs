@@ -42,6 +42,7 @@ use crate::statement::{DataPlan, Parsed, PlannedQuery, Planner, Prepared, Result
 use crate::types::calendar::from_unix_ms;
 use crate::types::to_text;
 use crate::{SqlError, SqlResult, SqlState, Type, eval};
+use planner_binder::depth::Depth;
 
 /// A bound EXPLAIN.
 pub(crate) struct Explain {
@@ -89,6 +90,10 @@ impl Explain {
     /// Whether running it does nothing but read rows.
     pub(crate) fn only_reads(&self) -> bool {
         !self.options.locks && self.statement.only_reads()
+    }
+
+    pub(crate) fn depth(&self) -> Depth {
+        self.statement.depth()
     }
 
     /// The one column of the result.
@@ -208,7 +213,10 @@ fn ids(query: &Query) -> Vec<ColumnId> {
 
 /// Runs a plan to its end.
 async fn drain(scope: &QueryScope, plan: &Arc<dyn RelationalPlan>) -> SqlResult<()> {
-    let mut rows = scope.run_plan(&QueryPlan { plan: plan.clone() })?;
+    let mut rows = scope.run_plan(&QueryPlan {
+        plan: plan.clone(),
+        depth: Depth::default(),
+    })?;
     while let Some(batch) = rows.next().await {
         batch?;
     }

@@ -17,10 +17,10 @@ use super::memory::{TestSession, relation};
 use crate::bind::{OverRelation, Purpose};
 use crate::catalog::{Catalog, Relation};
 use crate::eval::{EvalContext, Program};
+use crate::modify::delta::operations;
 use crate::modify::derive::{self, PathWrite, Target};
 use crate::modify::parts::add_write;
 use crate::modify::program::{compile, row_layout};
-use crate::modify::writer::operations;
 use crate::{SqlResult, Type, stored};
 
 const DOC: u16 = 2;
@@ -301,7 +301,7 @@ fn check(document: &Value, set: &str, when: &str, mutation: &(Vec<&str>, Option<
         let mut stored = row(document);
         let mut new_row = stored.clone();
         new_row[usize::from(DOC)] = result.clone().unwrap_or(Datum::Null);
-        let changes: Vec<PathOp> = operations(&paths, &stored, &new_row);
+        let changes: Vec<PathOp> = operations(&paths, &new_row);
         storage::path::apply_all(&mut stored, &changes).map_err(|error| TestCaseError::fail(error.to_string()))?;
         prop_assert_eq!(
             value(&stored[usize::from(DOC)]),
@@ -369,7 +369,7 @@ fn check_parts(
     let made = |old: &Row| -> Result<String, &'static str> {
         let mut new = old.clone();
         new[usize::from(DOC)] = set_bound.eval_row(old)?;
-        Ok(format!("{:?}", operations(&paths, old, &new)))
+        Ok(format!("{:?}", operations(&paths, &new)))
     };
     prop_assert_eq!(made(&whole), made(&taken), "{}", &context);
     Ok(())

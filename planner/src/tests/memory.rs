@@ -173,11 +173,13 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         indexes: vec![index(id + 1, 0, true), index(id + 2, 1, false)],
         view: None,
         is_unpopulated: false,
+        statistics: None,
         acl: None,
         check_option: None,
         sequence: None,
         comment: None,
         on_commit: Default::default(),
+        lock_granularity: None,
         family: Default::default(),
         version: 1,
     }

@@ -1,4 +1,4 @@
-//! What runs: pg_locks and pg_stat_activity (of all nodes), pg_settings, cambium.plan_cache.
+//! What runs: pg_locks and pg_stat_activity (of all nodes), cambium.plan_cache and cambium.memory.
 
 use std::collections::HashSet;
 use std::fmt::Write as _;
@@ -17,11 +17,24 @@ use crate::{Severity, SqlError, SqlState, types};
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
-        "pg_settings" => settings(rows, context),
+        "pg_settings" => rows.extend(super::settings::rows(context.session)),
+        "memory" => memory(rows, context),
+        "pg_prepared_statements" => super::prepared::statements(rows, context),
+        "pg_cursors" => super::prepared::cursors(rows, context),
         "plan_cache" => plan_cache(rows, context),
         _ => return false,
     }
     true
+}
+
+fn memory(rows: &mut Builder, context: &SystemContext<'_>) {
+    for part in context.transaction.engine().memory_use() {
+        rows.row([
+            ("part", text(part.part)),
+            ("used_bytes", Datum::Int8(part.used_bytes as i64)),
+            ("limit_bytes", Datum::Int8(part.limit_bytes as i64)),
+        ]);
+    }
 }
 
 fn plan_cache(rows: &mut Builder, context: &SystemContext<'_>) {
@@ -66,7 +79,10 @@ pub(super) async fn locks(rows: &mut Builder, context: &SystemContext<'_>) {
             ("locktype", text(kind)),
             ("database", id(database)),
             ("relation", id(table_of(&lock.name))),
-            ("path", text(lock_name(context.catalog, context.session, &lock.name))),
+            (
+                "path",
+                text(visible_lock_name(context.catalog, context.session, &lock.name)),
+            ),
             ("shard", Datum::Int4(lock.shard as i32)),
             (
                 "virtualtransaction",
@@ -131,6 +147,20 @@ pub fn mode_name(mode: Mode) -> &'static str {
         Mode::ShareRowExclusive => "ShareRowExclusiveLock",
         Mode::TableExclusive => "ExclusiveLock",
         Mode::AccessExclusive => "AccessExclusiveLock",
+    }
+}
+
+/// As [`lock_name`], but only the table if the current role cannot select from it: keys and member names are data.
+pub fn visible_lock_name(catalog: &Catalog, session: &dyn SessionView, name: &LockName) -> String {
+    let (table, role) = (table_of(name), session.current_user_oid());
+    let is_visible = match catalog.relations.get(&table) {
+        Some(relation) => catalog.may_read(role, relation),
+        // A table that another transaction is creating has no privileges yet.
+        None => table == REGISTRY || catalog.is_superuser(role),
+    };
+    match is_visible {
+        true => lock_name(catalog, session, name),
+        false => lock_name(catalog, session, &LockName::Table(table)),
     }
 }
 
@@ -274,60 +304,56 @@ pub(super) async fn sessions(rows: &mut Builder, context: &SystemContext<'_>) {
             .catalog
             .database(&one.database)
             .map_or(0, |database| database.id);
-        let role = context.catalog.role(&one.user).map_or(0, |role| role.id);
-        rows.row([
+        let user = super::schema::role_name(context, one.role);
+        let identity = [
             ("datid", id(database)),
             ("datname", text(&one.database)),
             ("pid", Datum::Int4(one.pid)),
             ("leader_pid", Datum::Null),
-            ("usesysid", id(role)),
-            ("usename", text(&one.user)),
+            ("usesysid", id(one.role)),
+            ("usename", user),
             ("application_name", text(&one.application)),
-            ("client_addr", maybe(one.client.as_ref().map(|(address, _)| address))),
-            (
-                "client_port",
-                one.client
-                    .as_ref()
-                    .map_or(Datum::Null, |(_, port)| Datum::Int4(i32::from(*port))),
-            ),
-            ("backend_start", Datum::TimestampTz(one.backend_start)),
-            (
-                "xact_start",
-                one.transaction_start.map_or(Datum::Null, Datum::TimestampTz),
-            ),
-            ("query_start", one.query_start.map_or(Datum::Null, Datum::TimestampTz)),
-            ("state_change", Datum::TimestampTz(one.state_change)),
-            (
-                "wait_event_type",
-                if waiting.contains(&(one.pid as u32)) {
-                    text("Lock")
-                } else {
-                    Datum::Null
-                },
-            ),
             ("backend_xid", Datum::Null),
             ("backend_xmin", Datum::Null),
-            ("query_id", Datum::Null),
-            ("state", text(&*one.state)),
-            ("query", text(&one.query)),
-            ("backend_type", text("client backend")),
-        ]);
-    }
-}
-
-fn settings(rows: &mut Builder, context: &SystemContext<'_>) {
-    for setting in context.session.settings() {
-        rows.row([
-            ("name", text(&setting.name)),
-            ("setting", text(&setting.value)),
-            ("unit", maybe(setting.unit.as_ref())),
-            ("category", text(&setting.category)),
-            ("short_desc", text(&setting.description)),
-            ("context", text("user")),
-            ("vartype", text(&setting.kind)),
-            ("source", text("default")),
-            ("boot_val", text(&setting.boot_value)),
-            ("reset_val", text(&setting.boot_value)),
-        ]);
+        ];
+        // What another role's session does can tell its data, and passwords.
+        if !super::visibility::may_watch(context, one.role) {
+            let hidden = [
+                ("client_port", Datum::Null),
+                ("query", text("<insufficient privilege>")),
+            ];
+            rows.row(identity.into_iter().chain(hidden));
+            continue;
+        }
+        rows.row(
+            identity.into_iter().chain([
+                ("client_addr", maybe(one.client.as_ref().map(|(address, _)| address))),
+                (
+                    "client_port",
+                    one.client
+                        .as_ref()
+                        .map_or(Datum::Null, |(_, port)| Datum::Int4(i32::from(*port))),
+                ),
+                ("backend_start", Datum::TimestampTz(one.backend_start)),
+                (
+                    "xact_start",
+                    one.transaction_start.map_or(Datum::Null, Datum::TimestampTz),
+                ),
+                ("query_start", one.query_start.map_or(Datum::Null, Datum::TimestampTz)),
+                ("state_change", Datum::TimestampTz(one.state_change)),
+                (
+                    "wait_event_type",
+                    if waiting.contains(&(one.pid as u32)) {
+                        text("Lock")
+                    } else {
+                        Datum::Null
+                    },
+                ),
+                ("query_id", Datum::Null),
+                ("state", text(&*one.state)),
+                ("query", text(&one.query)),
+                ("backend_type", text("client backend")),
+            ]),
+        );
     }
 }

@@ -4,10 +4,11 @@ use std::collections::HashMap;
 
 use storage::Datum;
 
-use crate::catalog::{Acl, Catalog, INFORMATION_SCHEMA, Relation, SystemRows};
-use crate::types::oid;
+use crate::catalog::{Acl, Catalog, INFORMATION_SCHEMA, Relation, RelationKind, SystemRows};
+use crate::types::{array, oid};
 
-/// Builds rows by column name. What is not set keeps the type's neutral value; in information_schema it is NULL.
+/// Builds rows by column name. What is not set keeps the type's neutral value in a catalog table, and is NULL in a
+/// view (but false for a flag of pg_catalog).
 pub struct Builder {
     positions: HashMap<String, usize>,
     neutral: Vec<Datum>,
@@ -22,6 +23,7 @@ impl Builder {
             .iter()
             .map(|column| match relation.schema {
                 INFORMATION_SCHEMA => Datum::Null,
+                _ if is_system_view(relation) && column.ty.oid != oid::BOOL => Datum::Null,
                 _ => neutral(&column.name, column.ty.oid),
             })
             .collect();
@@ -42,7 +44,7 @@ impl Builder {
     ///
     /// # Panics
     /// In debug builds, if a column does not exist: a typing error of ours.
-    pub fn row<const N: usize>(&mut self, values: [(&str, Datum); N]) {
+    pub fn row<'a>(&mut self, values: impl IntoIterator<Item = (&'a str, Datum)>) {
         let mut row = self.neutral.clone();
         for (column, value) in values {
             let position = self.positions.get(column).copied();
@@ -54,10 +56,21 @@ impl Builder {
         self.rows.push(row);
     }
 
+    /// Adds rows that have a value for every column, in the relation's order.
+    pub fn extend(&mut self, rows: Vec<Vec<Datum>>) {
+        assert!(rows.iter().all(|row| row.len() == self.neutral.len()));
+        self.rows.extend(rows);
+    }
+
     /// The rows.
     pub fn finish(self) -> SystemRows {
         self.rows
     }
+}
+
+/// Whether PostgreSQL has a system relation as a view; its catalog tables have the lower OIDs.
+pub fn is_system_view(relation: &Relation) -> bool {
+    relation.kind == RelationKind::System && relation.id >= 10_000
 }
 
 /// What a column holds when there is nothing to say: counters 0, flags false, references 0; texts and the rest NULL.
@@ -78,6 +91,11 @@ pub fn text(value: impl AsRef<str>) -> Datum {
     Datum::text(value.as_ref())
 }
 
+/// A `"char"`.
+pub fn letter(value: u8) -> Datum {
+    text(char::from(value).to_string())
+}
+
 /// A text that may be missing.
 pub fn maybe(value: Option<impl AsRef<str>>) -> Datum {
     value.map_or(Datum::Null, text)
@@ -86,7 +104,7 @@ pub fn maybe(value: Option<impl AsRef<str>>) -> Datum {
 /// An access control list.
 pub fn access(catalog: &Catalog, acl: Option<&Acl>) -> Datum {
     acl.map_or(Datum::Null, |acl| {
-        Datum::array(oid::TEXT, acl.texts(catalog).into_iter().map(text).collect())
+        Datum::array(oid::ACLITEM, acl.texts(catalog).into_iter().map(text).collect())
     })
 }
 
@@ -95,7 +113,26 @@ pub fn id(value: u32) -> Datum {
     Datum::Oid(value)
 }
 
-/// An int2vector of attribute numbers, or the like.
+/// An int2vector.
 pub fn vector(numbers: impl IntoIterator<Item = i16>) -> Datum {
-    Datum::array(oid::INT2, numbers.into_iter().map(Datum::Int2).collect())
+    array::zero_based(oid::INT2, numbers.into_iter().map(Datum::Int2).collect())
+}
+
+/// An oidvector.
+pub fn oid_vector(values: impl IntoIterator<Item = u32>) -> Datum {
+    array::zero_based(oid::OID, values.into_iter().map(Datum::Oid).collect())
+}
+
+/// An array of OIDs.
+pub fn oids(values: impl IntoIterator<Item = u32>) -> Datum {
+    Datum::array(oid::OID, values.into_iter().map(Datum::Oid).collect())
+}
+
+/// An array of the numbers of columns at these positions; NULL if there are none.
+pub fn column_numbers(positions: &[u16]) -> Datum {
+    let numbers = positions.iter().map(|position| Datum::Int2(*position as i16 + 1));
+    match positions.is_empty() {
+        true => Datum::Null,
+        false => Datum::array(oid::INT2, numbers.collect()),
+    }
 }

@@ -44,6 +44,7 @@ pub(super) async fn fill(name: &str, rows: &mut Builder, context: &SystemContext
 }
 
 fn nodes(rows: &mut Builder, overview: &Overview) {
+    let version = |version: Option<txn::Version>| version.map_or(Datum::Null, |version| count(version.0));
     for node in &overview.nodes {
         rows.row([
             ("node_id", number(node.id)),
@@ -60,6 +61,10 @@ fn nodes(rows: &mut Builder, overview: &Overview) {
             ("replicas", number(node.replica_count)),
             ("leaders", number(node.leader_count)),
             ("bytes", number(node.bytes)),
+            ("cluster_version", version(node.versions.map(|of| of.cluster_version))),
+            ("protocol_min", version(node.versions.map(|of| of.protocol_min))),
+            ("protocol_max", version(node.versions.map(|of| of.protocol_max))),
+            ("held_version", version(node.versions.and_then(|of| of.held_version))),
         ]);
     }
 }
@@ -83,6 +88,7 @@ fn shards(rows: &mut Builder, overview: &Overview) {
             ("split_into", halves),
             ("replicas", shard.replicas.map_or(Datum::Null, count)),
             ("is_shared", Datum::Bool(shard.is_shared)),
+            ("waiting_for", shard.waiting_for.as_deref().map_or(Datum::Null, text)),
         ]);
     }
 }

@@ -4,41 +4,86 @@
 //! extension that comes with the server. That is how PostgreSQL's own additions stay out of dumps, and so does schema
 //! `cambium`.
 
-use std::collections::BTreeSet;
-
 use storage::Datum;
 
 use super::SystemContext;
 use super::builder::{Builder, id, text};
 use super::routines::namespace;
-use super::schema::{catalog_oid, part_oid, user, visible};
+use super::schema::{catalog_oid, schema_name, user, visible};
 pub use crate::catalog::system::EXTENSION_NAME;
-use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, RelationKind};
-use crate::{stored, types};
+use crate::catalog::system::STATEMENTS_EXTENSION_NAME;
+use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, PG_CATALOG};
+use crate::stored;
 
 /// OID of extension `cambium`: the server's own schema and what is in it.
 const EXTENSION: u32 = 13_002;
+
+/// An extension that comes with the server.
+struct Extension {
+    id: u32,
+    name: &'static str,
+    version: &'static str,
+    schema: u32,
+    comment: &'static str,
+}
+
+const EXTENSIONS: [Extension; 2] = [
+    Extension {
+        id: EXTENSION,
+        name: EXTENSION_NAME,
+        version: env!("CARGO_PKG_VERSION"),
+        schema: CAMBIUM_SCHEMA,
+        comment: "the server's own views and functions",
+    },
+    Extension {
+        id: 13_003,
+        name: STATEMENTS_EXTENSION_NAME,
+        // Tools choose the columns that they ask for by it.
+        version: "1.10",
+        schema: PG_CATALOG,
+        comment: "calls, time and rows of the statements that this node has run",
+    },
+];
+
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
         "pg_depend" => {
+            super::structure::fill(rows, context);
             sequences(rows, context);
-            defaults(rows, context);
+            super::definitions::dependencies(rows, context);
             views(rows, context);
             extension_members(rows, context);
-            routines(rows, context);
         }
+        "pg_shdepend" => super::structure::on_roles(rows, context),
         "pg_rewrite" => rules(rows, context),
-        "pg_extension" => extension(rows),
-        "pg_available_extensions" => rows.row([
-            ("name", text(EXTENSION_NAME)),
-            ("default_version", text(env!("CARGO_PKG_VERSION"))),
-            ("installed_version", text(env!("CARGO_PKG_VERSION"))),
-            ("comment", text("the server's own views and functions")),
-        ]),
+        "pg_extension" => EXTENSIONS.iter().for_each(|known| extension(rows, known)),
+        "pg_available_extensions" => EXTENSIONS.iter().for_each(|known| {
+            rows.row([
+                ("name", text(known.name)),
+                ("default_version", text(known.version)),
+                ("installed_version", text(known.version)),
+                ("comment", text(known.comment)),
+            ]);
+        }),
+        "pg_available_extension_versions" => EXTENSIONS.iter().for_each(|known| {
+            rows.row([
+                ("name", text(known.name)),
+                ("version", text(known.version)),
+                ("installed", Datum::Bool(true)),
+                ("schema", schema_name(context, known.schema)),
+                ("comment", text(known.comment)),
+            ]);
+        }),
         _ => return false,
     }
     true
+}
+
+/// The rows of `pg_available_extensions()`.
+pub fn available_extensions() -> Vec<Vec<Datum>> {
+    let row = |known: &Extension| vec![text(known.name), text(known.version), text(known.comment)];
+    EXTENSIONS.iter().map(row).collect()
 }
 
 fn class(name: &str) -> Datum {
@@ -62,36 +107,6 @@ fn sequences(rows: &mut Builder, context: &SystemContext<'_>) {
             ("refobjsubid", Datum::Int4(i32::from(column) + 1)),
             ("deptype", text(if is_identity { "i" } else { "a" })),
         ]);
-    }
-}
-
-/// A default that draws from a sequence depends on it; of its own sequence it names the OID.
-fn defaults(rows: &mut Builder, context: &SystemContext<'_>) {
-    for relation in user(context) {
-        for (at, column) in relation.live_columns().filter(|(_, column)| column.identity.is_none()) {
-            let drawn = column.default.as_deref().and_then(|text| {
-                let (_, rest) = text.split_once("nextval('")?;
-                rest.split_once('\'').map(|(name, _)| name)
-            });
-            let Some(name) = drawn else { continue };
-            let names = |sequence: &&crate::catalog::Relation| {
-                let schema = context.catalog.schemas.get(&sequence.schema);
-                let bare = name.replace('"', "");
-                name.parse() == Ok(sequence.id)
-                    || bare == sequence.name
-                    || schema.is_some_and(|schema| bare == format!("{}.{}", schema.name, sequence.name))
-            };
-            let mut sequences = user(context).filter(|relation| relation.kind == RelationKind::Sequence);
-            if let Some(sequence) = sequences.find(names) {
-                rows.row([
-                    ("classid", class("pg_attrdef")),
-                    ("objid", id(part_oid(relation.id, at))),
-                    ("refclassid", class("pg_class")),
-                    ("refobjid", id(sequence.id)),
-                    ("deptype", text("n")),
-                ]);
-            }
-        }
     }
 }
 
@@ -135,42 +150,13 @@ fn views(rows: &mut Builder, context: &SystemContext<'_>) {
     }
 }
 
-/// A function depends on the row types in its signature, and those are parts of their tables.
-fn routines(rows: &mut Builder, context: &SystemContext<'_>) {
-    let mut used = BTreeSet::new();
-    for routine in context.catalog.routines.values() {
-        let types = routine.args.iter().map(|arg| arg.ty.oid).chain([routine.returns.oid]);
-        let types = types.map(|ty| types::element_of(ty).unwrap_or(ty));
-        let own: BTreeSet<u32> = types.filter(|ty| context.catalog.relations.contains_key(ty)).collect();
-        for row_type in &own {
-            rows.row([
-                ("classid", class("pg_proc")),
-                ("objid", id(routine.id)),
-                ("refclassid", class("pg_type")),
-                ("refobjid", id(*row_type)),
-                ("deptype", text("n")),
-            ]);
-        }
-        used.extend(own);
-    }
-    for row_type in used {
-        rows.row([
-            ("classid", class("pg_type")),
-            ("objid", id(row_type)),
-            ("refclassid", class("pg_class")),
-            ("refobjid", id(row_type)),
-            ("deptype", text("i")),
-        ]);
-    }
-}
-
-fn extension(rows: &mut Builder) {
+fn extension(rows: &mut Builder, known: &Extension) {
     rows.row([
-        ("oid", id(EXTENSION)),
-        ("extname", text(EXTENSION_NAME)),
+        ("oid", id(known.id)),
+        ("extname", text(known.name)),
         ("extowner", id(BOOTSTRAP_ROLE)),
-        ("extnamespace", id(CAMBIUM_SCHEMA)),
-        ("extversion", text(env!("CARGO_PKG_VERSION"))),
+        ("extnamespace", id(known.schema)),
+        ("extversion", text(known.version)),
     ]);
 }
 

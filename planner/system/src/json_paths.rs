@@ -7,7 +7,7 @@ use super::SystemContext;
 use super::builder::{Builder, text};
 use crate::types::oid;
 
-/// One row a known path, of the tables of the session's database.
+/// One row a known path, of the tables in the session's database that its role can select from.
 pub(super) async fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
     // What was committed before the question is part of the answer. Without room to write it down the rest still is.
     if let Err(error) = context.transaction.settle_paths().await {
@@ -19,6 +19,9 @@ pub(super) async fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
         let Some(schema) = schema.filter(|schema| schema.database == database) else {
             continue;
         };
+        if !context.catalog.may_read(context.session.current_user_oid(), relation) {
+            continue;
+        }
         let documents = relation
             .live_columns()
             .filter(|(_, column)| column.ty.oid == oid::JSONB);

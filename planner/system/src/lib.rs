@@ -4,29 +4,43 @@
 //!   definitions  ─►  Relation (in every catalog)       a scan of one ─►  rows(relation, SystemContext) ─►  Builder rows
 //! ```
 //!
-//! Columns are PostgreSQL's, so that psql, drivers and tools find what they ask for. A column this server has nothing to
-//! say about holds the type's neutral value (NULL, 0, false), as PostgreSQL's own do; a relation with nothing to show is
-//! empty, because there is nothing, not because it is missing.
+//! Columns are PostgreSQL's, so that psql, drivers and tools find what they ask for. Nothing is invented: a counter
+//! that this server does not keep is NULL, a reference to something it does not have is 0, and a relation with nothing to
+//! show is empty.
 
 mod activity;
+mod attributes;
 mod builder;
 pub mod calls;
 mod cluster;
+mod constraints;
+mod definitions;
 mod dependencies;
 mod information_schema;
 mod json_paths;
+mod monitoring;
 mod objects;
+mod operator_classes;
 pub mod partition;
+mod pg_type;
+mod prepared;
+mod properties;
 mod query;
+mod query_form;
 mod routines;
 mod schema;
+pub mod settings;
+mod statements;
+mod statistics;
+mod structure;
+mod visibility;
 
 pub use planner_binder::catalog::system::{relations, sequence_row};
 pub use planner_binder::deparse::{expression, objects as deparse, signature};
 use planner_binder::{bind, bound, eval, stored};
 use planner_executor::session::ExecutionSession;
-pub use planner_executor::session::{Activity, AdvisoryLock, SettingInfo};
-use planner_executor::{SystemRelations, catalog, statement};
+pub use planner_executor::session::{Activity, AdvisoryLock, Encryption, SettingInfo};
+use planner_executor::{SystemRelations, catalog, counters, statement};
 use planner_parser as parse;
 use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type, function as functions};
 
@@ -36,9 +50,9 @@ use txn::Transaction;
 use crate::catalog::{CAMBIUM_SCHEMA, Catalog, INFORMATION_SCHEMA, PG_CATALOG, Relation, RelationKind, SystemRows};
 use crate::statement::StatementContext;
 
-pub use activity::{lock_name, mode_name};
+pub use activity::{lock_name, mode_name, visible_lock_name};
 pub use builder::Builder;
-pub use dependencies::EXTENSION_NAME;
+pub use dependencies::{EXTENSION_NAME, available_extensions};
 
 /// What rows of system relations are computed from.
 pub struct SystemContext<'a> {
@@ -80,10 +94,20 @@ pub async fn rows(relation: &Relation, statement: &StatementContext) -> SqlResul
         // Boxed: few statements ask, and all would carry the room for it.
         (PG_CATALOG, "pg_locks") => Box::pin(activity::locks(&mut builder, &context)).await,
         (PG_CATALOG, "pg_stat_activity") => Box::pin(activity::sessions(&mut builder, &context)).await,
+        (PG_CATALOG, "pg_stat_database") => Box::pin(monitoring::databases(&mut builder, &context)).await,
+        (PG_CATALOG, "pg_stat_gssapi") => Box::pin(monitoring::gssapi(&mut builder, &context)).await,
+        (PG_CATALOG, "pg_stat_ssl") => Box::pin(monitoring::ssl(&mut builder, &context)).await,
+        (PG_CATALOG, "pg_stat_statements") => statements::entries(&mut builder, &context),
+        (PG_CATALOG, "pg_stat_statements_info") => statements::info(&mut builder, &context),
+        (PG_CATALOG, "pg_stats") => statistics::columns(&mut builder, &context)?,
+        (PG_CATALOG, "pg_sequences") => schema::sequence_parameters(&mut builder, &context)?,
+        (PG_CATALOG, name @ ("pg_timezone_names" | "pg_timezone_abbrevs")) => return rows_of_function(name, &context),
         (PG_CATALOG, name) => {
             let _is_filled = schema::fill(name, &mut builder, &context)
                 || dependencies::fill(name, &mut builder, &context)
                 || routines::fill(name, &mut builder, &context)
+                || operator_classes::fill(name, &mut builder)
+                || monitoring::fill(name, &mut builder, &context)
                 || objects::fill(name, &mut builder, &context)
                 || activity::fill(name, &mut builder, &context);
         }
@@ -97,4 +121,25 @@ pub async fn rows(relation: &Relation, statement: &StatementContext) -> SqlResul
         }
     }
     Ok(builder.finish())
+}
+
+/// The rows of a view that shows what the function of its name returns.
+fn rows_of_function(name: &str, context: &SystemContext<'_>) -> SqlResult<SystemRows> {
+    let Some(functions::Body::Set(body)) = functions::by_name(name).first().map(|function| function.body) else {
+        return Err(SqlError::new(
+            SqlState::INTERNAL_ERROR,
+            format!("view {name} has no function"),
+        ));
+    };
+    let types = functions::CallTypes {
+        args: &[],
+        result: Type::RECORD,
+    };
+    body(
+        &mut functions::CallContext {
+            types,
+            session: context.session,
+        },
+        &[],
+    )
 }

@@ -3,8 +3,10 @@
 use storage::Datum;
 
 use super::SystemContext;
-use super::builder::{Builder, access, id, maybe, text};
-use crate::catalog::{BOOTSTRAP_ROLE, Role, SettingList};
+use super::builder::{Builder, access, id, maybe, oids, text};
+use super::schema::catalog_oid;
+use crate::catalog::role::READ_ALL_DATA;
+use crate::catalog::{BOOTSTRAP_ROLE, REPLICAS_SETTING, Role, SettingList};
 use crate::types::oid;
 
 /// OID of the tablespace `pg_default`.
@@ -21,6 +23,8 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
         "pg_authid" => authorizations(rows, context),
         "pg_roles" => roles(rows, context),
         "pg_user" | "pg_shadow" => users(rows, context),
+        "pg_group" => groups(rows, context),
+        "pg_shdescription" => descriptions(rows, context),
         "pg_auth_members" => members(rows, context),
         "pg_default_acl" => default_acls(rows, context),
         "pg_db_role_setting" => settings(rows, context),
@@ -50,56 +54,58 @@ fn databases(rows: &mut Builder, context: &SystemContext<'_>) {
             ("datconnlimit", Datum::Int4(-1)),
             ("dattablespace", id(PG_DEFAULT)),
             ("datcollate", text("C")),
-            ("datctype", text("C.UTF-8")),
+            ("datctype", text("C")),
             ("datacl", access(context.catalog, database.acl.as_ref())),
         ]);
     }
 }
 
-fn is_superuser(context: &SystemContext<'_>) -> bool {
-    context
-        .catalog
-        .role(&context.session.current_user())
-        .is_some_and(|role| role.superuser)
+/// Verifiers are shown to those who may read `pg_authid` itself, and not through another's view of it.
+fn password(role: &Role, context: &SystemContext<'_>) -> Datum {
+    let me = context.session.current_user_oid();
+    maybe(
+        role.password
+            .as_ref()
+            .filter(|_| context.catalog.has_role(me, READ_ALL_DATA)),
+    )
 }
 
-/// Verifiers are shown to superusers only.
-fn password(role: &Role, context: &SystemContext<'_>) -> Datum {
-    maybe(role.password.as_ref().filter(|_| is_superuser(context)))
+/// The columns that `pg_authid` and `pg_roles` share.
+fn attributes(role: &Role) -> [(&'static str, Datum); 10] {
+    let limit = role.connection_limit.map_or(-1, |limit| limit as i32);
+    [
+        ("oid", id(role.id)),
+        ("rolname", text(&role.name)),
+        ("rolsuper", Datum::Bool(role.superuser)),
+        ("rolinherit", Datum::Bool(!role.no_inherit)),
+        ("rolcreaterole", Datum::Bool(role.create_role)),
+        ("rolcreatedb", Datum::Bool(role.create_database)),
+        ("rolcanlogin", Datum::Bool(role.login)),
+        ("rolbypassrls", Datum::Bool(role.bypasses_rls())),
+        ("rolconnlimit", Datum::Int4(limit)),
+        (
+            "rolvaliduntil",
+            role.valid_until.map_or(Datum::Null, Datum::TimestampTz),
+        ),
+    ]
 }
 
 fn authorizations(rows: &mut Builder, context: &SystemContext<'_>) {
     for role in context.catalog.roles.values() {
-        rows.row([
-            ("oid", id(role.id)),
-            ("rolname", text(&role.name)),
-            ("rolsuper", Datum::Bool(role.superuser)),
-            ("rolinherit", Datum::Bool(true)),
-            ("rolcreaterole", Datum::Bool(role.create_role)),
-            ("rolcreatedb", Datum::Bool(role.create_database)),
-            ("rolcanlogin", Datum::Bool(role.login)),
-            ("rolbypassrls", Datum::Bool(role.superuser)),
-            ("rolconnlimit", Datum::Int4(-1)),
-            ("rolpassword", password(role, context)),
-        ]);
+        rows.row(
+            attributes(role)
+                .into_iter()
+                .chain([("rolpassword", password(role, context))]),
+        );
     }
 }
 
 fn roles(rows: &mut Builder, context: &SystemContext<'_>) {
     for role in context.catalog.roles.values() {
-        rows.row([
-            ("rolname", text(&role.name)),
-            ("rolsuper", Datum::Bool(role.superuser)),
-            ("rolinherit", Datum::Bool(true)),
-            ("rolcreaterole", Datum::Bool(role.create_role)),
-            ("rolcreatedb", Datum::Bool(role.create_database)),
-            ("rolcanlogin", Datum::Bool(role.login)),
-            ("rolbypassrls", Datum::Bool(role.superuser)),
-            ("rolconnlimit", Datum::Int4(-1)),
+        rows.row(attributes(role).into_iter().chain([
             ("rolpassword", text("********")),
             ("rolconfig", role.settings.get(&0).map_or(Datum::Null, assignments)),
-            ("oid", id(role.id)),
-        ]);
+        ]));
     }
 }
 
@@ -110,7 +116,10 @@ fn users(rows: &mut Builder, context: &SystemContext<'_>) {
             ("usesysid", id(role.id)),
             ("usecreatedb", Datum::Bool(role.create_database)),
             ("usesuper", Datum::Bool(role.superuser)),
+            ("usebypassrls", Datum::Bool(role.bypasses_rls())),
             ("passwd", text("********")),
+            ("valuntil", role.valid_until.map_or(Datum::Null, Datum::TimestampTz)),
+            ("useconfig", role.settings.get(&0).map_or(Datum::Null, assignments)),
         ]);
     }
 }
@@ -143,10 +152,24 @@ fn assignments(settings: &SettingList) -> Datum {
 
 fn settings(rows: &mut Builder, context: &SystemContext<'_>) {
     let databases = context.catalog.databases.values();
-    let of_databases = databases.map(|database| (database.id, 0, &database.settings));
+    let of_databases = databases.map(|database| {
+        let replicas = database
+            .replicas
+            .map(|count| (REPLICAS_SETTING.to_owned(), count.to_string()));
+        (
+            database.id,
+            0,
+            database
+                .settings
+                .iter()
+                .cloned()
+                .chain(replicas)
+                .collect::<SettingList>(),
+        )
+    });
     let of_roles = context.catalog.roles.values().flat_map(|role| {
         let settings = role.settings.iter();
-        settings.map(|(database, settings)| (*database, role.id, settings))
+        settings.map(|(database, settings)| (*database, role.id, settings.clone()))
     });
     // Those of a database that was dropped are nobody's.
     let is_there = |id: u32| id == 0 || context.catalog.databases.contains_key(&id);
@@ -155,7 +178,7 @@ fn settings(rows: &mut Builder, context: &SystemContext<'_>) {
             rows.row([
                 ("setdatabase", id(database)),
                 ("setrole", id(role)),
-                ("setconfig", assignments(settings)),
+                ("setconfig", assignments(&settings)),
             ]);
         }
     }
@@ -163,12 +186,42 @@ fn settings(rows: &mut Builder, context: &SystemContext<'_>) {
 
 fn members(rows: &mut Builder, context: &SystemContext<'_>) {
     for role in context.catalog.roles.values() {
-        for group in &role.member_of {
+        for group in context.catalog.groups_of(role) {
             rows.row([
-                ("roleid", id(*group)),
+                ("roleid", id(group)),
                 ("member", id(role.id)),
-                ("grantor", id(BOOTSTRAP_ROLE)),
-                ("admin_option", Datum::Bool(role.admin_of.contains(group))),
+                (
+                    "grantor",
+                    id(role.grantors.get(&group).copied().unwrap_or(BOOTSTRAP_ROLE)),
+                ),
+                ("admin_option", Datum::Bool(role.admin_of.contains(&group))),
+            ]);
+        }
+    }
+}
+
+fn groups(rows: &mut Builder, context: &SystemContext<'_>) {
+    let roles = || context.catalog.roles.values();
+    for group in roles().filter(|role| !role.login) {
+        let members = roles().filter(|role| role.member_of.contains(&group.id));
+        rows.row([
+            ("groname", text(&group.name)),
+            ("grosysid", id(group.id)),
+            ("grolist", oids(members.map(|role| role.id))),
+        ]);
+    }
+}
+
+fn descriptions(rows: &mut Builder, context: &SystemContext<'_>) {
+    let databases = context.catalog.databases.values();
+    let databases = databases.map(|database| ("pg_database", database.id, &database.comment));
+    let roles = context.catalog.roles.values();
+    for (class, object, comment) in databases.chain(roles.map(|role| ("pg_authid", role.id, &role.comment))) {
+        if let Some(comment) = comment {
+            rows.row([
+                ("objoid", id(object)),
+                ("classoid", id(catalog_oid(class))),
+                ("description", text(comment)),
             ]);
         }
     }

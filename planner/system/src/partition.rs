@@ -3,7 +3,10 @@
 use storage::Datum;
 
 use super::SystemContext;
-use super::builder::{Builder, id, text, vector};
+use super::builder::{Builder, id, oid_vector, text, vector};
+use super::constraints::key_expressions;
+use super::operator_classes::{btree_class, hash_class};
+use super::pg_type::Physical;
 use super::schema::visible;
 use crate::catalog::{Catalog, IndexSource, Strategy};
 use crate::eval::SessionView;
@@ -48,26 +51,26 @@ pub(super) fn partitioned_tables(rows: &mut Builder, context: &SystemContext<'_>
             IndexSource::Column(at) => at as i16 + 1,
             IndexSource::Expression(_) => 0,
         });
-        let expressions: Vec<&str> = key
-            .parts
-            .iter()
-            .filter_map(|part| match &part.source {
-                IndexSource::Expression(text) => Some(text.as_str()),
-                IndexSource::Column(_) => None,
-            })
-            .collect();
+        let types = || key.parts.iter().map(|part| part.ty.oid);
+        let class = if key.strategy == Strategy::Hash {
+            hash_class
+        } else {
+            btree_class
+        };
         rows.row([
             ("partrelid", id(relation.id)),
             ("partstrat", text(strategy)),
             ("partnatts", Datum::Int2(key.parts.len() as i16)),
             ("partdefid", id(default.copied().unwrap_or(0))),
             ("partattrs", vector(attributes)),
+            ("partclass", oid_vector(types().map(class))),
+            (
+                "partcollation",
+                oid_vector(types().map(|ty| Physical::of(ty).collation)),
+            ),
             (
                 "partexprs",
-                match expressions.is_empty() {
-                    true => Datum::Null,
-                    false => text(expressions.join(", ")),
-                },
+                key_expressions(context, relation, key.parts.iter().map(|part| &part.source)),
             ),
         ]);
     }

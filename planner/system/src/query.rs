@@ -14,20 +14,23 @@
 //! Every query block has a left margin, and each of its lines a fixed distance from that. A block inside another has a margin
 //! further right. `tests/psql/views.out` records the layout.
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 
-use sqlparser::ast as sql;
+use sqlparser::ast::{self as sql, VisitMut};
 
 use super::deparse::{quote_ident, relation_name};
+use super::query_form::{can_be_named, has_unbound_clause, is_plain, name_of, names_of, without_parentheses};
 use crate::bind::{Binder, ShownQuery};
 use crate::bound::{Expr, ExprKind};
 use crate::catalog::{Catalog, Relation};
 use crate::eval::SessionView;
-use crate::functions;
 use crate::parse::forms;
-use crate::parse::marker::{Marker, to_sql};
+use crate::parse::marker::Marker;
+use crate::types::oid;
+use crate::{functions, stored};
 use planner_binder::deparse::bound::Deparser;
 use planner_binder::deparse::names::Names;
+use planner_binder::depth::Depth;
 
 /// Indentation of a query inside of another.
 const STEP: usize = 8;
@@ -37,8 +40,13 @@ const HANGING: usize = 4;
 /// The query of a view; as it is stored if it does not bind any more.
 pub fn of_view(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is_pretty: bool) -> Option<String> {
     let text = view.view.as_deref()?;
+    Depth::of_definition(text).run(|| print(catalog, session, view, is_pretty))
+}
+
+fn print(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is_pretty: bool) -> Option<String> {
+    let text = view.view.as_deref()?;
     let Some(shown) = Binder::new(catalog, session, &[]).shown_query(view) else {
-        return Some(format!(" {}", to_sql(&text)));
+        return Some(format!(" {}", stored::text_sql(catalog, session, text)));
     };
     let mut names = Names::of_query(&shown.rel, false);
     names.written = shown.columns().collect();
@@ -53,29 +61,18 @@ pub fn of_view(catalog: &Catalog, session: &dyn SessionView, view: &Relation, is
         margin: 0,
         out: String::new(),
     };
-    let columns: Vec<&str> = view.live_columns().map(|(_, column)| column.name.as_str()).collect();
-    printer.query(&shown.query, Some(&columns));
-    Some(printer.out)
-}
-
-/// The names a query gives its columns.
-fn names_of(body: &sql::SetExpr) -> Vec<&str> {
-    match body {
-        sql::SetExpr::SetOperation { left, .. } => names_of(left),
-        sql::SetExpr::Query(query) => names_of(&query.body),
-        sql::SetExpr::Select(select) => {
-            let names = select.projection.iter().map(|item| match item {
-                sql::SelectItem::ExprWithAlias { alias, .. } => alias.value.as_str(),
-                sql::SelectItem::UnnamedExpr(sql::Expr::Identifier(name)) => name.value.as_str(),
-                sql::SelectItem::UnnamedExpr(sql::Expr::CompoundIdentifier(parts)) => {
-                    parts.last().map_or("?column?", |name| name.value.as_str())
-                }
-                _ => "?column?",
-            });
-            names.collect()
-        }
-        _ => Vec::new(),
+    let columns: Vec<String> = view.live_columns().map(|(_, column)| column.name.clone()).collect();
+    if can_be_named(&shown.query, &columns) {
+        printer.query(&shown.query, Some(&columns));
+        return Some(printer.out);
     }
+    let names: Vec<String> = columns.iter().map(|name| quote_ident(name)).collect();
+    let entries: Vec<String> = names.iter().map(|name| format!("query.{name}")).collect();
+    let _ = write!(printer.out, " SELECT {}", entries.join(",\n    "));
+    printer.line(" FROM (", 2);
+    printer.nested(|printer| printer.query(&shown.query, None));
+    let _ = write!(printer.out, ") query({})", names.join(", "));
+    Some(printer.out)
 }
 
 struct Printer<'a> {
@@ -111,11 +108,11 @@ impl Printer<'_> {
     }
 
     /// A query; `columns` are the names that a view gives its columns.
-    fn query(&mut self, query: &sql::Query, columns: Option<&[&str]>) {
+    fn query(&mut self, query: &sql::Query, columns: Option<&[String]>) {
         if let Some(with) = &query.with {
             self.with(with);
         }
-        let is_union = matches!(&*query.body, sql::SetExpr::SetOperation { .. });
+        let is_union = matches!(without_parentheses(&query.body), sql::SetExpr::SetOperation { .. });
         let own = names_of(&query.body);
         let columns = match columns {
             Some(columns) => Some(columns),
@@ -132,17 +129,12 @@ impl Printer<'_> {
             self.line(" ORDER BY ", 1);
             for (at, key) in keys.iter().enumerate() {
                 self.out.push_str(if at > 0 { ", " } else { "" });
-                match &key.expr {
-                    sql::Expr::Identifier(name) if is_union => {
-                        let place = columns.and_then(|columns| columns.iter().position(|column| *column == name.value));
-                        let _ = write!(self.out, "{}", place.map_or(0, |place| place + 1));
-                    }
-                    key if is_union => {
-                        self.out.push_str(&to_sql(&key));
-                    }
-                    key => self.key(key),
-                }
-                let is_descending = matches!(key.options.sort, Some(sql::OrderBySort::Desc));
+                self.key(&key.expr, &own, is_union);
+                let is_descending = match &key.options.sort {
+                    Some(sql::OrderBySort::Desc) => true,
+                    Some(sql::OrderBySort::Using(operator)) => operator.to_string().contains('>'),
+                    Some(sql::OrderBySort::Asc) | None => false,
+                };
                 self.out.push_str(match (is_descending, key.options.nulls_first) {
                     (false, Some(true)) => " NULLS FIRST",
                     (false, _) => "",
@@ -154,15 +146,30 @@ impl Printer<'_> {
         if let Some(sql::LimitClause::LimitOffset { limit, offset, .. }) = &query.limit_clause {
             if let Some(offset) = offset {
                 self.line(" OFFSET ", 0);
-                self.out.push_str(&to_sql(&offset.value));
+                self.out.push_str(&self.sql(&offset.value));
             }
-            if let Some(limit) = limit {
+            if let (Some(limit), Some(_)) = (limit, &query.fetch) {
+                self.line(" FETCH FIRST ", 0);
+                let count = if matches!(limit, sql::Expr::Nested(_)) {
+                    self.sql(limit)
+                } else {
+                    format!("({})", self.sql(limit))
+                };
+                let _ = write!(self.out, "{count} ROWS WITH TIES");
+            } else if let Some(limit) = limit {
                 self.line(" LIMIT ", 0);
-                self.out.push_str(&to_sql(&limit));
+                self.out.push_str(&self.sql(limit));
             }
         }
-        if let Some(fetch) = &query.fetch {
-            let quantity = fetch.quantity.as_ref().map_or("1".to_owned(), to_sql);
+        let has_count = matches!(
+            query.limit_clause,
+            Some(sql::LimitClause::LimitOffset { limit: Some(_), .. })
+        );
+        if let Some(fetch) = query.fetch.as_ref().filter(|_| !has_count) {
+            let quantity = fetch
+                .quantity
+                .as_ref()
+                .map_or("1".to_owned(), |quantity| self.sql(quantity));
             match fetch.with_ties {
                 true => {
                     self.line(" FETCH FIRST ", 0);
@@ -173,6 +180,9 @@ impl Printer<'_> {
                     self.out.push_str(&quantity);
                 }
             }
+        }
+        for lock in &query.locks {
+            self.line(&format!(" {}", self.sql(lock)), 0);
         }
     }
 
@@ -214,6 +224,7 @@ impl Printer<'_> {
                     && let [found, other] = select.projection.as_slice()
                     && (found.to_string(), other.to_string()) != ("true".into(), "false".into())
                 {
+                    let (found, other) = (self.sql(found), self.sql(other));
                     let _ = write!(self.out, " TO {found} DEFAULT {other}");
                 }
                 let _ = write!(self.out, " USING {path}");
@@ -227,7 +238,7 @@ impl Printer<'_> {
         true
     }
 
-    fn body(&mut self, body: &sql::SetExpr, columns: Option<&[&str]>) {
+    fn body(&mut self, body: &sql::SetExpr, columns: Option<&[String]>) {
         match body {
             sql::SetExpr::Select(select) => self.select(select, columns),
             sql::SetExpr::Values(values) => {
@@ -241,11 +252,8 @@ impl Printer<'_> {
                     self.out.push(')');
                 }
             }
+            sql::SetExpr::Query(query) if is_plain(query) => self.body(&query.body, columns),
             sql::SetExpr::Query(query) => {
-                let is_plain = query.with.is_none() && query.order_by.is_none() && query.limit_clause.is_none();
-                if is_plain {
-                    return self.body(&query.body, columns);
-                }
                 self.out.push('(');
                 self.query(query, columns);
                 self.out.push(')');
@@ -256,8 +264,9 @@ impl Printer<'_> {
                 set_quantifier,
                 right,
             } => {
+                let (left, right) = (without_parentheses(left), without_parentheses(right));
                 let is_nested = |side: &sql::SetExpr| matches!(side, sql::SetExpr::SetOperation { .. });
-                let is_same = matches!(&**left, sql::SetExpr::SetOperation { op: inner, set_quantifier: quantifier, .. }
+                let is_same = matches!(left, sql::SetExpr::SetOperation { op: inner, set_quantifier: quantifier, .. }
                     if inner == op && quantifier == set_quantifier);
                 if is_nested(left) && !is_same {
                     self.enclosed(|printer| printer.body(left, columns));
@@ -280,23 +289,27 @@ impl Printer<'_> {
                 }
             }
             other => {
-                let _ = write!(self.out, " {}", to_sql(other));
+                let _ = write!(self.out, " {}", self.sql(other));
             }
         }
     }
 
-    fn select(&mut self, select: &sql::Select, columns: Option<&[&str]>) {
+    fn select(&mut self, select: &sql::Select, columns: Option<&[String]>) {
         self.out.push_str(" SELECT");
+        let own: Vec<String> = select.projection.iter().map(name_of).collect();
+        // A star that could not be written out stands for several columns.
+        let columns = columns.filter(|columns| columns.len() == own.len());
         match &select.distinct {
             None | Some(sql::Distinct::All) => {}
             Some(sql::Distinct::Distinct) => self.out.push_str(" DISTINCT"),
             Some(sql::Distinct::On(keys)) => {
                 self.out.push_str(" DISTINCT ON (");
-                self.keys(keys);
+                self.keys(keys, &own);
                 self.out.push(')');
             }
         }
-        for (at, item) in select.projection.iter().enumerate() {
+        let is_entry = |item: &&sql::SelectItem| !matches!(item, sql::SelectItem::UnnamedExpr(expr) if Marker::NoColumns.is_expr(expr));
+        for (at, item) in select.projection.iter().filter(is_entry).enumerate() {
             match at {
                 0 => self.out.push(' '),
                 _ => {
@@ -304,7 +317,7 @@ impl Printer<'_> {
                     self.line("", HANGING);
                 }
             }
-            let name = columns.and_then(|columns| columns.get(at).copied());
+            let name = columns.and_then(|columns| columns.get(at).map(String::as_str));
             self.entry(item, name);
         }
         for (at, from) in select.from.iter().enumerate() {
@@ -323,8 +336,16 @@ impl Printer<'_> {
         }
         match &select.group_by {
             sql::GroupByExpr::Expressions(keys, _) if !keys.is_empty() => {
-                self.line(" GROUP BY ", 1);
-                self.keys(keys);
+                let is_distinct = Marker::DistinctSets.is_expr(&keys[0]);
+                self.line(
+                    if is_distinct {
+                        " GROUP BY DISTINCT "
+                    } else {
+                        " GROUP BY "
+                    },
+                    1,
+                );
+                self.keys(&keys[usize::from(is_distinct)..], &own);
             }
             _ => {}
         }
@@ -337,7 +358,7 @@ impl Printer<'_> {
                 0 => self.line(" WINDOW ", 1),
                 _ => self.out.push_str(", "),
             }
-            self.out.push_str(&to_sql(&window));
+            self.out.push_str(&self.sql(window));
         }
     }
 
@@ -347,7 +368,7 @@ impl Printer<'_> {
             sql::SelectItem::UnnamedExpr(expr) => (expr, None),
             sql::SelectItem::ExprWithAlias { expr, alias } => (expr, Some(alias.value.as_str())),
             other => {
-                self.out.push_str(&to_sql(&other));
+                self.out.push_str(&self.sql(other));
                 return;
             }
         };
@@ -389,8 +410,9 @@ impl Printer<'_> {
                     self.out.push_str(close);
                 }
                 sql::JoinConstraint::Using(names) => {
-                    let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-                    self.out.push_str(&to_sql(&format!(" USING ({})", names.join(", "))));
+                    let names: Vec<String> = names.iter().map(crate::parse::print).collect();
+                    let clause = format!(" USING ({})", names.join(", "));
+                    self.out.push_str(&crate::parse::marker::to_sql(&clause));
                 }
                 sql::JoinConstraint::Natural | sql::JoinConstraint::None => {}
             }
@@ -409,7 +431,7 @@ impl Printer<'_> {
                 let relation = self.shown.relation(name).and_then(|id| self.catalog.relations.get(&id));
                 let shown = match relation {
                     Some(relation) => relation_name(self.catalog, self.session, relation),
-                    None => to_sql(&sql::ObjectName(forms::only(name).1.to_vec())),
+                    None => self.sql(&sql::ObjectName(forms::only(name).1.to_vec())),
                 };
                 let only = if forms::only(name).0 { "ONLY " } else { "" };
                 let _ = write!(self.out, "{only}{shown}");
@@ -422,19 +444,20 @@ impl Printer<'_> {
                 ..
             } => {
                 let mut call = factor.clone();
-                if let sql::TableFactor::Table { name, alias, .. } = &mut call {
+                if let sql::TableFactor::Table { alias, .. } = &mut call {
                     *alias = None;
-                    self.shorten(name);
                 }
-                self.out.push_str(&to_sql(&call));
+                self.out.push_str(&self.sql(&call));
                 if alias.is_some() || Marker::of_name(name).is_some() {
                     return self.alias(alias.as_ref());
                 }
+                let is_built_in = stored::routine_of(name).is_none();
                 let name = name.0.last().and_then(|part| part.as_ident());
                 let name = name.map_or(String::new(), |name| name.value.clone());
-                let is_scalar = functions::by_name(&name)
-                    .iter()
-                    .all(|function| function.columns.is_empty());
+                let gives_value = |function: &&functions::Function| {
+                    function.columns.is_empty() && !matches!(function.returns, oid::RECORD | oid::ANYELEMENT)
+                };
+                let is_scalar = is_built_in && functions::by_name(&name).iter().all(gives_value);
                 let name = quote_ident(&name);
                 let _ = match is_scalar {
                     true => write!(self.out, " {name}({name})"),
@@ -464,27 +487,14 @@ impl Printer<'_> {
                 self.alias(alias.as_ref());
             }
             other => {
-                self.out.push_str(&to_sql(&other));
+                self.out.push_str(&self.sql(other));
             }
         }
     }
 
-    /// Takes the schema from a function's name if the search path finds it without.
-    fn shorten(&self, name: &mut sql::ObjectName) {
-        let parts: Vec<&str> = name
-            .0
-            .iter()
-            .filter_map(|part| Some(part.as_ident()?.value.as_str()))
-            .collect();
-        let [schema, function] = parts.as_slice() else {
-            return;
-        };
-        let found = self.catalog.routines_named(self.session, None, function);
-        let first = found.first().and_then(|found| self.catalog.routines.get(&found.oid));
-        let home = first.and_then(|first| self.catalog.schemas.get(&first.schema));
-        if home.is_some_and(|home| home.name == *schema) {
-            name.0.remove(0);
-        }
+    /// A part of the query as it is stored, with names in the place of OIDs.
+    fn sql<T: Clone + Display + VisitMut>(&self, tree: &T) -> String {
+        stored::tree_sql(self.catalog, self.session, tree)
     }
 
     fn alias(&mut self, alias: Option<&sql::TableAlias>) {
@@ -508,30 +518,42 @@ impl Printer<'_> {
         }
     }
 
-    fn keys(&mut self, keys: &[sql::Expr]) {
+    fn keys(&mut self, keys: &[sql::Expr], entries: &[String]) {
         for (at, key) in keys.iter().enumerate() {
             self.out.push_str(if at > 0 { ", " } else { "" });
-            self.key(key);
+            self.key(key, entries, false);
         }
     }
 
-    /// A key of GROUP BY, ORDER BY or DISTINCT ON: in parentheses unless it is a column.
-    fn key(&mut self, key: &sql::Expr) {
-        let is_column = match self.shown.expr(key) {
-            Some(Expr {
-                kind: ExprKind::Column(_),
-                position: Some(position),
-                ..
-            }) => self.deparser.names.written.contains_key(position),
-            _ => false,
+    /// A key of GROUP BY, ORDER BY or DISTINCT ON, over a select list whose entries have these names: in parentheses unless it
+    /// is a column.
+    fn key(&mut self, key: &sql::Expr, entries: &[String], is_union: bool) {
+        use sql::Expr as E;
+        let bound = match key {
+            E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) | E::Tuple(_) => None,
+            _ if is_union => None,
+            // A constant would be read as a position.
+            _ => self
+                .bound(key)
+                .filter(|bound| !matches!(bound.kind, ExprKind::Literal(_))),
         };
-        let text = self.expr(key);
-        match is_column {
-            true => self.out.push_str(&text),
-            false => {
-                let _ = write!(self.out, "({text})");
+        let text = match (bound, key) {
+            (Some(bound), _) => {
+                let text = self.deparser.text(bound);
+                let is_written = |position: u32| self.deparser.names.written.contains_key(&position);
+                match matches!(bound.kind, ExprKind::Column(_)) && bound.position.is_some_and(is_written) {
+                    true => text,
+                    false => format!("({text})"),
+                }
             }
-        }
+            // The entry may be printed under the name that the view gives it.
+            (None, E::Identifier(name)) => match entries.iter().position(|entry| *entry == name.value) {
+                Some(place) => (place + 1).to_string(),
+                None => self.sql(key),
+            },
+            (None, _) => self.sql(key),
+        };
+        self.out.push_str(&text);
     }
 
     fn text(&mut self, expr: &sql::Expr) {
@@ -540,19 +562,22 @@ impl Printer<'_> {
     }
 
     fn expr(&self, written: &sql::Expr) -> String {
-        let is_shown = |expr: &&Expr| !expr.has_subquery();
-        let bound = self.shown.expr(written).filter(is_shown);
-        let text = bound.map(|expr| self.deparser.text(expr));
-        // What names do not tell: the definition of a window, the arguments of a set, that a row is a table's.
-        let holes = ["OVER (?)", "(…)", "?column?", "ROW("];
-        let is_whole = |text: &String| !holes.iter().any(|hole| text.contains(hole));
-        text.filter(is_whole).unwrap_or_else(|| to_sql(written))
+        match self.bound(written) {
+            Some(bound) => self.deparser.text(bound),
+            None => self.sql(written),
+        }
+    }
+
+    /// What an expression was bound to, if that can be printed in its place.
+    fn bound(&self, written: &sql::Expr) -> Option<&Expr> {
+        let bound = self.shown.expr(written)?;
+        (self.deparser.is_faithful(bound) && !has_unbound_clause(written)).then_some(bound)
     }
 }
 
 /// A built-in type under its standard name, any other as it was written.
 fn type_name(data_type: &sql::DataType) -> String {
-    let written = to_sql(data_type);
+    let written = crate::parse::marker::to_sql(&crate::parse::print(data_type));
     match crate::types::parse_type(&written) {
         Ok(Some(ty)) => crate::types::format_type(ty),
         Ok(None) | Err(_) => written,

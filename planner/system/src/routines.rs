@@ -1,19 +1,12 @@
-//! Types, functions, operators and casts: pg_type, pg_proc, pg_operator, pg_cast, pg_aggregate, pg_am, pg_language, ….
-
-use std::sync::Arc;
+//! Functions, operators and casts: pg_proc, pg_operator, pg_cast, pg_aggregate, pg_am, pg_language, ….
 
 use storage::Datum;
 
-use super::SystemContext;
-use super::builder::{Builder, access, id, text};
-use super::schema::own_types;
-use crate::Type;
-use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
-use crate::catalog::{
-    ArgMode, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, PG_CATALOG, RelationKind, Routine, RoutineBody, UserTypeKind,
-};
-use crate::functions::{self, FunctionKind, Volatility};
-use crate::parse::marker::to_sql;
+use super::builder::{Builder, access, id, maybe, oid_vector, oids, text};
+use super::{SystemContext, expression, pg_type};
+use crate::catalog::{ArgMode, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, Routine, RoutineBody};
+use crate::functions::{self, Function, FunctionKind, Volatility};
+use crate::stored;
 use crate::types::{self, oid};
 
 /// OID of the language `internal`.
@@ -25,6 +18,8 @@ const SQL_LANGUAGE: u32 = 14;
 pub(super) fn namespace(function: &str) -> u32 {
     if function.starts_with("cambium.") {
         CAMBIUM_SCHEMA
+    } else if function.starts_with("_pg_") {
+        INFORMATION_SCHEMA
     } else {
         PG_CATALOG
     }
@@ -33,11 +28,8 @@ pub(super) fn namespace(function: &str) -> u32 {
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
-        "pg_type" => {
-            pg_type(rows);
-            user_types(rows, context);
-        }
-        "pg_enum" => enums(rows, context),
+        "pg_type" => pg_type::fill(rows, context),
+        "pg_enum" => pg_type::enums(rows, context),
         "pg_proc" => {
             pg_proc(rows);
             users_functions(rows, context);
@@ -53,174 +45,10 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
     true
 }
 
-fn pg_type(rows: &mut Builder) {
-    for info in types::all() {
-        rows.row([
-            ("oid", id(info.oid)),
-            ("typname", text(info.name)),
-            ("typnamespace", id(PG_CATALOG)),
-            ("typowner", id(BOOTSTRAP_ROLE)),
-            ("typlen", Datum::Int2(info.length)),
-            ("typbyval", Datum::Bool((1..=8).contains(&info.length))),
-            ("typtype", text(char::from(info.kind).to_string())),
-            ("typcategory", text(char::from(info.category).to_string())),
-            ("typispreferred", Datum::Bool(info.preferred)),
-            ("typisdefined", Datum::Bool(true)),
-            ("typdelim", text(",")),
-            ("typelem", id(info.element)),
-            ("typarray", id(info.array)),
-            ("typalign", text(char::from(info.align).to_string())),
-            ("typstorage", text(char::from(info.storage).to_string())),
-            ("typtypmod", Datum::Int4(-1)),
-            ("typcollation", id(info.collation)),
-            ("typinput", Datum::Oid(io_function(info.name, "in"))),
-            ("typoutput", Datum::Oid(io_function(info.name, "out"))),
-            ("typreceive", Datum::Oid(io_function(info.name, "recv"))),
-            ("typsend", Datum::Oid(io_function(info.name, "send"))),
-        ]);
-    }
-}
-
-/// A type of users, and the array type over it.
-struct UserRow<'a> {
-    id: u32,
-    name: &'a str,
-    schema: u32,
-    owner: u32,
-    kind: char,
-    category: char,
-    relation: u32,
-    base: Type,
-    not_null: bool,
-}
-
-fn user_types(rows: &mut Builder, context: &SystemContext<'_>) {
-    for relation in super::schema::visible(context).filter(|relation| relation.kind != RelationKind::Sequence) {
-        user_type(
-            rows,
-            &UserRow {
-                id: relation.id,
-                name: &relation.name,
-                schema: relation.schema,
-                owner: relation.owner,
-                kind: 'c',
-                category: 'C',
-                relation: relation.id,
-                base: Type::new(0),
-                not_null: false,
-            },
-        );
-    }
-    for user in own_types(context) {
-        let (kind, category, base, not_null) = match &user.kind {
-            UserTypeKind::Enum { .. } => ('e', 'E', Type::new(0), false),
-            UserTypeKind::Domain(domain) => (
-                'd',
-                char::from(types::category(domain.base.oid)),
-                domain.base,
-                domain.not_null,
-            ),
-        };
-        user_type(
-            rows,
-            &UserRow {
-                id: user.id,
-                name: &user.name,
-                schema: user.schema,
-                owner: user.owner,
-                kind,
-                category,
-                relation: 0,
-                base,
-                not_null,
-            },
-        );
-    }
-}
-
-fn user_type(rows: &mut Builder, user: &UserRow<'_>) {
-    let array = types::array_of(user.id).unwrap_or(0);
-    let array_name = format!("_{}", user.name);
-    let both = [
-        (user.id, user.name, user.kind, user.category, 0, array, user.relation),
-        (array, array_name.as_str(), 'b', 'A', user.id, 0, 0),
-    ];
-    for (type_oid, name, kind, category, element, array, relation) in both {
-        let storage = match kind {
-            'e' => 'p',
-            'd' => types::info(user.base.oid).map_or('x', |info| char::from(info.storage)),
-            _ => 'x',
-        };
-        rows.row([
-            ("oid", id(type_oid)),
-            ("typname", text(name)),
-            ("typnamespace", id(user.schema)),
-            ("typowner", id(user.owner)),
-            ("typlen", Datum::Int2(if kind == 'e' { 4 } else { -1 })),
-            ("typbyval", Datum::Bool(kind == 'e')),
-            ("typtype", text(kind.to_string())),
-            ("typcategory", text(category.to_string())),
-            ("typispreferred", Datum::Bool(false)),
-            ("typisdefined", Datum::Bool(true)),
-            ("typdelim", text(",")),
-            ("typrelid", id(relation)),
-            ("typelem", id(element)),
-            ("typarray", id(array)),
-            ("typalign", text("i")),
-            ("typstorage", text(storage.to_string())),
-            ("typnotnull", Datum::Bool(kind == 'd' && user.not_null)),
-            ("typbasetype", id(if kind == 'd' { user.base.oid } else { 0 })),
-            (
-                "typtypmod",
-                Datum::Int4(if kind == 'd' { user.base.modifier } else { -1 }),
-            ),
-            (
-                "typinput",
-                Datum::Oid(io_function(if element == 0 { "" } else { "_" }, "in")),
-            ),
-        ]);
-    }
-}
-
-fn enums(rows: &mut Builder, context: &SystemContext<'_>) {
-    for user in own_types(context) {
-        if let UserTypeKind::Enum { labels } = &user.kind {
-            for (number, label) in labels {
-                rows.row([
-                    ("oid", id(*number)),
-                    ("enumtypid", id(user.id)),
-                    (
-                        "enumsortorder",
-                        Datum::Float4((f64::from(*number) - f64::from(LABEL_BASE)) as f32 / LABEL_GAP as f32),
-                    ),
-                    ("enumlabel", text(label)),
-                ]);
-            }
-        }
-    }
-}
-
-/// The conversion function of a type, where the function table has it (drivers tell arrays by `array_in`).
-fn io_function(name: &str, direction: &str) -> u32 {
-    let candidates = match name.strip_prefix('_') {
-        Some(_) => [format!("array_{direction}"), String::new()],
-        None => [format!("{name}{direction}"), format!("{name}_{direction}")],
-    };
-    candidates
-        .iter()
-        .find_map(|candidate| functions::by_name(candidate).first())
-        .map(|function| function.oid)
-        .or_else(|| functions::io_function_oid(&candidates[0]))
-        .unwrap_or(0)
-}
-
-fn oids(values: &[u32]) -> Datum {
-    Datum::array(oid::OID, values.iter().map(|value| Datum::Oid(*value)).collect())
-}
-
 fn pg_proc(rows: &mut Builder) {
     for function in functions::all() {
-        rows.row([
+        let last = function.args.last().copied().filter(|_| function.variadic);
+        let values = [
             ("oid", id(function.oid)),
             (
                 "proname",
@@ -231,12 +59,16 @@ fn pg_proc(rows: &mut Builder) {
             ("prolang", id(INTERNAL_LANGUAGE)),
             ("procost", Datum::Float4(1.0)),
             (
-                "provariadic",
-                id(if function.variadic {
-                    function.args.last().copied().unwrap_or(0)
+                "prorows",
+                Datum::Float4(if function.kind == FunctionKind::Set {
+                    1000.0
                 } else {
-                    0
+                    0.0
                 }),
+            ),
+            (
+                "provariadic",
+                id(last.map_or(0, |ty| types::element_of(ty).unwrap_or(ty))),
             ),
             (
                 "prokind",
@@ -260,19 +92,65 @@ fn pg_proc(rows: &mut Builder) {
             ("pronargs", Datum::Int2(function.args.len() as i16)),
             ("pronargdefaults", Datum::Int2(function.defaults.len() as i16)),
             ("prorettype", id(function.returns)),
-            ("proargtypes", oids(function.args)),
+            ("proargtypes", oid_vector(function.args.iter().copied())),
             ("prosrc", text(function.name)),
-        ]);
+        ];
+        rows.row(values.into_iter().chain(argument_lists(function)));
     }
 }
 
-fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
+/// The modes, types and names of all arguments of a built-in function that has other than plain ones.
+fn argument_lists(function: &Function) -> Vec<(&'static str, Datum)> {
+    if !function.variadic && function.columns.is_empty() {
+        return Vec::new();
+    }
+    let (inputs, columns) = (function.args.len(), function.columns);
+    let modes = (1..=inputs).map(|number| {
+        if function.variadic && number == inputs {
+            "v"
+        } else {
+            "i"
+        }
+    });
+    let modes = modes.chain(columns.iter().map(|_| "o")).map(text);
+    let names = std::iter::repeat_n("", inputs).chain(columns.iter().map(|(name, _)| *name));
+    let names = Datum::array(oid::TEXT, names.map(text).collect());
+    vec![
+        (
+            "proallargtypes",
+            oids(function.args.iter().copied().chain(columns.iter().map(|(_, ty)| *ty))),
+        ),
+        ("proargmodes", Datum::array(oid::CHAR, modes.collect())),
+        ("proargnames", if columns.is_empty() { Datum::Null } else { names }),
+    ]
+}
+
+/// The functions that users defined in the session's database.
+pub(super) fn own_routines<'a>(context: &'a SystemContext<'_>) -> impl Iterator<Item = &'a Routine> {
     let database = context.catalog.session_database(context.session);
-    let is_near = |routine: &&Arc<Routine>| {
+    let routines = context.catalog.routines.values().map(AsRef::as_ref);
+    routines.filter(move |routine: &&Routine| {
         let schema = context.catalog.schemas.get(&routine.schema);
         schema.is_some_and(|schema| schema.database == database)
-    };
-    for routine in context.catalog.routines.values().filter(is_near) {
+    })
+}
+
+/// The defaults of a function's arguments, with commas between.
+fn argument_defaults(context: &SystemContext<'_>, routine: &Routine) -> Datum {
+    let defaults = routine.inputs().filter_map(|arg| {
+        Some(expression::default(
+            context.catalog,
+            context.session,
+            arg.default.as_ref()?,
+            arg.ty,
+            false,
+        ))
+    });
+    maybe(defaults.reduce(|list, next| format!("{list}, {next}")))
+}
+
+fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
+    for routine in own_routines(context) {
         let types = routine.input_types();
         let defaults = routine.inputs().filter(|arg| arg.default.is_some()).count();
         let variadic = routine.args.iter().find(|arg| arg.mode == ArgMode::Variadic);
@@ -300,11 +178,12 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
             ("pronargs", Datum::Int2(types.len() as i16)),
             ("pronargdefaults", Datum::Int2(defaults as i16)),
             ("prorettype", id(routine.returns.oid)),
-            ("proargtypes", oids(&types)),
+            ("proargtypes", oid_vector(types.iter().copied())),
+            ("proargdefaults", argument_defaults(context, routine)),
             (
                 "proallargtypes",
                 match has_modes {
-                    true => oids(&routine.args.iter().map(|arg| arg.ty.oid).collect::<Vec<_>>()),
+                    true => oids(routine.args.iter().map(|arg| arg.ty.oid)),
                     false => Datum::Null,
                 },
             ),
@@ -340,7 +219,10 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
                 "prosqlbody",
                 match &routine.body {
                     RoutineBody::Statements(_) => Datum::Null,
-                    RoutineBody::Return(expression) => text(format!("RETURN {}", to_sql(expression))),
+                    RoutineBody::Return(expression) => text(format!(
+                        "RETURN {}",
+                        stored::text_sql(context.catalog, context.session, expression)
+                    )),
                 },
             ),
         ]);
@@ -399,7 +281,18 @@ fn pg_aggregate(rows: &mut Builder) {
         .iter()
         .filter(|function| function.kind == FunctionKind::Aggregate)
     {
-        rows.row([("aggfnoid", Datum::Oid(function.oid)), ("aggkind", text("n"))]);
+        // The kind, and the number of arguments before WITHIN GROUP.
+        let (kind, direct) = match function.name {
+            "mode" => ("o", 0),
+            "percentile_cont" | "percentile_disc" => ("o", 1),
+            "rank" | "dense_rank" | "percent_rank" | "cume_dist" => ("h", 1),
+            _ => ("n", 0),
+        };
+        rows.row([
+            ("aggfnoid", Datum::Oid(function.oid)),
+            ("aggkind", text(kind)),
+            ("aggnumdirectargs", Datum::Int2(direct)),
+        ]);
     }
 }
 
@@ -415,12 +308,14 @@ fn pg_language(rows: &mut Builder) {
             ("oid", id(number)),
             ("lanname", text(name)),
             ("lanowner", id(BOOTSTRAP_ROLE)),
+            ("lanpltrusted", Datum::Bool(number == SQL_LANGUAGE)),
         ]);
     }
 }
 
 fn pg_collation(rows: &mut Builder) {
     for (number, name, provider) in [(100, "default", "d"), (950, "C", "c"), (951, "POSIX", "c")] {
+        let locale = maybe((provider == "c").then_some(name));
         rows.row([
             ("oid", id(number)),
             ("collname", text(name)),
@@ -428,6 +323,8 @@ fn pg_collation(rows: &mut Builder) {
             ("collowner", id(BOOTSTRAP_ROLE)),
             ("collprovider", text(provider)),
             ("collisdeterministic", Datum::Bool(true)),
+            ("collcollate", locale.clone()),
+            ("collctype", locale),
             ("collencoding", Datum::Int4(-1)),
         ]);
     }

@@ -47,6 +47,7 @@ pub fn too_many_dimensions(count: usize) -> SqlError {
 
 /// Reads an array; `element` reads one element's text.
 pub fn parse(text: &str, element_type: u32, element: &mut dyn FnMut(&str) -> SqlResult<Datum>) -> SqlResult<Datum> {
+    let _room = super::size::admit_pieces(text.matches(',').count())?;
     let mut parser = Parser {
         text,
         rest: text,
@@ -355,6 +356,7 @@ pub fn write(
         }
         scratch.clear();
         element(datum, &mut scratch)?;
+        super::size::reserve(out, scratch.len() + 3)?;
         write_quoted(&scratch, out);
         Ok(())
     })
@@ -400,6 +402,15 @@ fn write_quoted(value: &str, out: &mut String) {
         out.push(c);
     }
     out.push('"');
+}
+
+/// An `int2vector` or `oidvector`: it counts from zero, and an empty one has a dimension of length 0.
+pub fn zero_based(element_type: u32, elements: Vec<Datum>) -> Datum {
+    Datum::Array(std::sync::Arc::new(Array {
+        element_type,
+        dimensions: vec![(elements.len() as i32, 0)],
+        elements,
+    }))
 }
 
 /// Prints `int2vector` and `oidvector`: elements with blanks between.

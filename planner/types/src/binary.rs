@@ -1,12 +1,14 @@
 //! Values in PostgreSQL's binary wire format (`typsend`, `typreceive`).
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use storage::{Array, Datum, Interval, Jsonb, Numeric};
 
 use super::calendar::{self, MICROS_PER_DAY};
+use super::encoding::Encoding;
 use super::invalid::{invalid_binary, mismatch};
-use super::{Type, apply_modifier, array, character, element_of, format_type, oid, record, reg, user};
+use super::{Type, apply_modifier, array, character, element_of, format_type, oid, record, reg, shape, user};
 use crate::SessionFacts;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -34,9 +36,9 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
         }
         Datum::Text(value) if ty.oid == oid::JSONPATH => {
             out.push(1);
-            out.extend(value.as_bytes());
+            output_text(value, session, out)?;
         }
-        Datum::Text(value) | Datum::Json(value) => out.extend(value.as_bytes()),
+        Datum::Text(value) | Datum::Json(value) => output_text(value, session, out)?,
         Datum::Bytea(value) => out.extend(value.iter()),
         Datum::Date(value) => out.extend(value.to_be_bytes()),
         Datum::TimeTz(micros, west) => {
@@ -51,15 +53,17 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
         Datum::Uuid(value) => out.extend(value),
         Datum::Jsonb(value) => {
             out.push(1);
-            out.extend(value.to_string().as_bytes());
+            output_text(&value.to_string(), session, out)?;
         }
         Datum::Oid(value) if user::is_enum(ty.oid) => {
-            out.extend(crate::enumeration::enum_output(ty.oid, *value, session)?.as_bytes());
+            output_text(&crate::enumeration::enum_output(ty.oid, *value, session)?, session, out)?;
         }
         Datum::Oid(value) => out.extend(value.to_be_bytes()),
         Datum::Array(value) => output_array(ty, value, session, out)?,
         Datum::Record(fields) => {
-            let types = session.composite_fields(ty.oid);
+            let types = shape::fields(ty)
+                .map(|fields| fields.iter().map(|(_, ty)| *ty).collect())
+                .or_else(|| session.composite_fields(ty.oid));
             out.extend((fields.len() as i32).to_be_bytes());
             for (index, field) in fields.iter().enumerate() {
                 let declared = types.as_ref().and_then(|types| types.get(index)).copied();
@@ -70,6 +74,20 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
         }
     }
     Ok(())
+}
+
+fn output_text(text: &str, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
+    out.extend_from_slice(&encoding_for(text.as_bytes(), session).encode(text)?);
+    Ok(())
+}
+
+/// The client's encoding. ASCII is the same in all of them, which saves asking the session for most values.
+fn encoding_for(bytes: &[u8], session: &dyn SessionFacts) -> Encoding {
+    if bytes.is_ascii() {
+        Encoding::UTF8
+    } else {
+        session.style().encoding
+    }
 }
 
 /// A part of an array or record: its length, -1 for NULL, and its bytes.
@@ -99,7 +117,7 @@ fn output_array(ty: Type, value: &Array, session: &dyn SessionFacts, out: &mut V
         out.extend(lower.to_be_bytes());
     }
     for datum in &value.elements {
-        output_part(Type::new(element), datum, session, out)?;
+        output_part(Type::with_modifier(element, ty.modifier), datum, session, out)?;
     }
     Ok(())
 }
@@ -107,9 +125,22 @@ fn output_array(ty: Type, value: &Array, session: &dyn SessionFacts, out: &mut V
 /// Reads a value from its binary form; the modifier of `ty` is applied as in an assignment.
 ///
 /// # Errors
-/// 22P03 for bytes that are no value of the type, 22021 for text that is not UTF-8, and the type's own range errors.
+/// 22P03 for bytes that are no value of the type, 22021 and 22P05 for text that is not in the client's encoding, and the type's own range errors.
 pub fn binary_input(ty: Type, bytes: &[u8], session: &dyn SessionFacts) -> SqlResult<Datum> {
-    let mut reader = Reader { bytes, ty };
+    nested_input(ty, bytes, session, 0)
+}
+
+/// Deepest nesting of records and arrays in one value. An anonymous record names its fields' types itself, so only this bounds it.
+const DEPTH_MAX: usize = 100;
+
+fn nested_input(ty: Type, bytes: &[u8], session: &dyn SessionFacts, depth: usize) -> SqlResult<Datum> {
+    if depth > DEPTH_MAX {
+        return Err(SqlError::new(
+            SqlState::STATEMENT_TOO_COMPLEX,
+            "stack depth limit exceeded",
+        ));
+    }
+    let mut reader = Reader { bytes, ty, depth };
     let datum = reader.value(session)?;
     if !reader.bytes.is_empty() {
         return Err(invalid_binary(&format_type(ty)));
@@ -124,6 +155,7 @@ pub fn binary_input(ty: Type, bytes: &[u8], session: &dyn SessionFacts) -> SqlRe
 struct Reader<'a> {
     bytes: &'a [u8],
     ty: Type,
+    depth: usize,
 }
 
 impl<'a> Reader<'a> {
@@ -152,11 +184,12 @@ impl<'a> Reader<'a> {
         std::mem::take(&mut self.bytes)
     }
 
-    fn text(&mut self) -> SqlResult<&'a str> {
-        utf8(self.rest())
+    fn text(&mut self, session: &dyn SessionFacts) -> SqlResult<Cow<'a, str>> {
+        let bytes = self.rest();
+        encoding_for(bytes, session).decode(bytes)
     }
 
-    fn versioned_text(&mut self, what: &str) -> SqlResult<&'a str> {
+    fn versioned_text(&mut self, what: &str, session: &dyn SessionFacts) -> SqlResult<Cow<'a, str>> {
         let [version] = self.take()?;
         if version != 1 {
             return Err(SqlError::new(
@@ -164,7 +197,7 @@ impl<'a> Reader<'a> {
                 format!("unsupported {what} version number {version}"),
             ));
         }
-        self.text()
+        self.text(session)
     }
 
     fn timestamp(&mut self) -> SqlResult<i64> {
@@ -196,14 +229,14 @@ impl<'a> Reader<'a> {
             oid::FLOAT8 => Datum::Float8(f64::from_be_bytes(self.take()?)),
             oid::NUMERIC => Datum::Numeric(Numeric::read_wire(self.rest())?),
             oid::TEXT | oid::VARCHAR | oid::BPCHAR | oid::UNKNOWN | oid::CSTRING | oid::REFCURSOR => {
-                Datum::Text(self.text()?.into())
+                Datum::Text(self.text(session)?.into())
             }
-            oid::NAME => Datum::Text(character::fit_name(self.text()?).into()),
+            oid::NAME => Datum::Text(character::fit_name(&self.text(session)?).into()),
             oid::CHAR => Datum::Text(character::char_of_byte(self.take::<1>()?[0])),
             oid::BYTEA => Datum::Bytea(bytes::Bytes::copy_from_slice(self.rest())),
-            oid::JSON => super::input(Type::JSON, self.text()?, session)?,
-            oid::JSONB => Datum::Jsonb(Jsonb::parse(self.versioned_text("jsonb")?)?),
-            oid::JSONPATH => super::input(Type::JSONPATH, self.versioned_text("jsonpath")?, session)?,
+            oid::JSON => super::input(Type::JSON, &self.text(session)?, session)?,
+            oid::JSONB => Datum::Jsonb(Jsonb::parse(&self.versioned_text("jsonb", session)?)?),
+            oid::JSONPATH => super::input(Type::JSONPATH, &self.versioned_text("jsonpath", session)?, session)?,
             oid::DATE => {
                 let days = self.i32()?;
                 if days != i32::MIN && days != i32::MAX && !calendar::is_valid_date(days) {
@@ -215,7 +248,7 @@ impl<'a> Reader<'a> {
             oid::TIMETZ => {
                 let micros = self.time()?;
                 let west = self.i32()?;
-                if west.abs() >= 16 * 3600 {
+                if west.unsigned_abs() >= 16 * 3600 {
                     return Err(SqlError::new(
                         SqlState::INVALID_TIME_ZONE_DISPLACEMENT,
                         "time zone displacement out of range",
@@ -237,11 +270,13 @@ impl<'a> Reader<'a> {
                 Datum::Text(format!("({block},{offset})").into())
             }
             type_oid if reg::is_reg(type_oid) => Datum::Oid(self.u32()?),
-            type_oid if user::is_enum(type_oid) => crate::enumeration::enum_input(type_oid, self.text()?, session)?,
+            type_oid if user::is_enum(type_oid) => {
+                crate::enumeration::enum_input(type_oid, &self.text(session)?, session)?
+            }
             type_oid => match element_of(type_oid) {
                 Some(element) => self.array(element, session)?,
-                None if type_oid == oid::INT2VECTOR => self.array(oid::INT2, session)?,
-                None if type_oid == oid::OIDVECTOR => self.array(oid::OID, session)?,
+                None if type_oid == oid::INT2VECTOR => self.vector(oid::INT2, session)?,
+                None if type_oid == oid::OIDVECTOR => self.vector(oid::OID, session)?,
                 None if type_oid == oid::RECORD || session.composite_fields(type_oid).is_some() => {
                     self.record(session)?
                 }
@@ -253,6 +288,19 @@ impl<'a> Reader<'a> {
                 }
             },
         })
+    }
+
+    fn vector(&mut self, element: u32, session: &dyn SessionFacts) -> SqlResult<Datum> {
+        let vector = self.array(element, session)?;
+        let is_vector =
+            |array: &Array| matches!(array.dimensions[..], [(_, 0)]) && !array.elements.iter().any(Datum::is_null);
+        match &vector {
+            Datum::Array(array) if is_vector(array) => Ok(vector),
+            _ => Err(SqlError::new(
+                SqlState::INVALID_BINARY_REPRESENTATION,
+                format!("invalid {} data", format_type(self.ty)),
+            )),
+        }
     }
 
     fn array(&mut self, element: u32, session: &dyn SessionFacts) -> SqlResult<Datum> {
@@ -325,7 +373,7 @@ impl<'a> Reader<'a> {
         }
         let (part, rest) = self.bytes.split_at(size as usize);
         self.bytes = rest;
-        binary_input(ty, part, session)
+        nested_input(ty, part, session, self.depth + 1)
     }
 
     fn record(&mut self, session: &dyn SessionFacts) -> SqlResult<Datum> {
@@ -346,35 +394,6 @@ impl<'a> Reader<'a> {
             fields.push(self.part(declared.unwrap_or(Type::new(found)), session)?);
         }
         Ok(Datum::Record(fields.into()))
-    }
-}
-
-/// Bytes from outside as text.
-///
-/// # Errors
-/// 22021 for bytes that are not UTF-8 or hold a NUL.
-pub fn utf8(bytes: &[u8]) -> SqlResult<&str> {
-    let invalid = |part: &[u8]| {
-        let shown: Vec<String> = part.iter().map(|byte| format!("0x{byte:02x}")).collect();
-        SqlError::new(
-            SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-            format!("invalid byte sequence for encoding \"UTF8\": {}", shown.join(" ")),
-        )
-    };
-    match std::str::from_utf8(bytes) {
-        Ok(text) if text.contains('\0') => Err(invalid(&[0])),
-        Ok(text) => Ok(text),
-        Err(error) => {
-            let start = error.valid_up_to();
-            let first = bytes[start];
-            let wanted = match first {
-                0xc0..=0xdf => 2,
-                0xe0..=0xef => 3,
-                0xf0..=0xf7 => 4,
-                _ => 1,
-            };
-            Err(invalid(&bytes[start..(start + wanted).min(bytes.len())]))
-        }
     }
 }
 

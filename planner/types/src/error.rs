@@ -126,6 +126,15 @@ impl SqlError {
         self
     }
 
+    /// Adds a context line after those that are there.
+    pub fn within(mut self, outer: String) -> Self {
+        self.0.context = Some(match self.0.context.take() {
+            Some(inner) => format!("{inner}\n{outer}"),
+            None => outer,
+        });
+        self
+    }
+
     /// Moves the position, for a statement that is part of a longer text.
     pub fn shift(mut self, characters: u32) -> Self {
         self.0.position = self.0.position.map(|position| position + characters);
@@ -273,7 +282,7 @@ impl From<TxnError> for SqlError {
             TxnError::LockMemory => SqlError::new(SqlState::OUT_OF_MEMORY, message)
                 .hint("Commit earlier, or lock fewer paths in one transaction."),
             TxnError::DiskFull => SqlError::new(SqlState::DISK_FULL, "could not write: no space left on device")
-                .hint("Reads go on; writes are accepted again when space is freed."),
+                .hint("Reads go on, and DELETE, TRUNCATE and DROP may use the reserve to make room."),
             TxnError::Corrupted(_) => SqlError::new(SqlState::DATA_CORRUPTED, message),
             TxnError::Io(_) => SqlError::new(SqlState::IO_ERROR, message),
             TxnError::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, message),

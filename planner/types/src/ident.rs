@@ -1,4 +1,4 @@
-//! Quoting of identifiers.
+//! Identifiers in text: quoting them, and reading them back.
 
 use crate::keywords::{self, Category};
 
@@ -13,6 +13,47 @@ pub fn quote_ident(name: &str) -> String {
         name.to_string()
     } else {
         format!("\"{}\"", name.replace('"', "\"\""))
+    }
+}
+
+/// The quoted identifier that a text begins with, and what follows it.
+pub(crate) fn take_quoted(text: &str) -> Option<(String, &str)> {
+    let mut rest = text.strip_prefix('"')?;
+    let mut name = String::new();
+    loop {
+        let (part, after) = rest.split_once('"')?;
+        name.push_str(part);
+        match after.strip_prefix('"') {
+            Some(more) => rest = more,
+            None => return Some((name, after)),
+        }
+        name.push('"');
+    }
+}
+
+/// The identifier that a text begins with, unquoted or folded, and what follows it.
+pub(crate) fn take(text: &str) -> (String, &str) {
+    take_quoted(text).unwrap_or_else(|| {
+        let end = text.find(|c: char| c == '.' || c.is_whitespace());
+        let (name, rest) = text.split_at(end.unwrap_or(text.len()));
+        (name.to_ascii_lowercase(), rest)
+    })
+}
+
+/// The schema of a qualified name, if it has one, and the text after the dot.
+pub(crate) fn split_schema(text: &str) -> (Option<String>, &str) {
+    let (first, rest) = take(text.trim());
+    match rest.trim_start().strip_prefix('.') {
+        Some(name) => (Some(first), name.trim_start()),
+        None => (None, text.trim()),
+    }
+}
+
+/// A name without `pg_catalog.`, however that is spelled.
+pub(crate) fn without_catalog(text: &str) -> &str {
+    match split_schema(text) {
+        (Some(schema), name) if schema == "pg_catalog" => name,
+        _ => text.trim(),
     }
 }
 

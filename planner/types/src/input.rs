@@ -1,8 +1,6 @@
 //! Values from text: one function for every type.
 
-use std::sync::Arc;
-
-use storage::{Array, Datum, Jsonb, Numeric};
+use storage::{Datum, Jsonb, Numeric};
 
 use super::datetime::{self, CurrentTime};
 use super::invalid::invalid_text;
@@ -35,9 +33,12 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datu
         | oid::CSTRING
         | oid::REFCURSOR
         | oid::PG_NODE_TREE
-        | oid::ACLITEM
         | oid::TID
         | oid::PG_LSN => Datum::Text(checked(text)?.into()),
+        oid::ACLITEM => {
+            crate::acl_item::AclEntry::parse(checked(text)?, session)?;
+            Datum::Text(text.trim().into())
+        }
         oid::JSONPATH => {
             // The text is kept as it was written: PostgreSQL's text of some paths cannot be read back.
             crate::function::canonical_jsonpath(checked(text)?)?;
@@ -100,7 +101,11 @@ fn input_composite(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResul
     let Some(types) = session.composite_fields(ty.oid) else {
         return Err(SqlError::unsupported(format_args!("input of type {}", ty.oid)));
     };
-    let parts = record::split(text)?;
+    let mut parts = record::split(text)?;
+    if types.is_empty() && parts == [None] {
+        // `()` is one NULL field, unless the type has none.
+        parts.clear();
+    }
     if parts.len() != types.len() {
         let detail = if parts.len() < types.len() {
             "Too few columns."
@@ -123,7 +128,11 @@ fn input_composite(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResul
 
 fn input_time(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datum> {
     let style = session.style();
-    let now = CurrentTime(session.transaction_timestamp());
+    // A statement that asks for the time while it is bound is not cached, so it is asked for only where it may count.
+    let now = CurrentTime(match may_depend_on_clock(ty, text) {
+        true => session.transaction_timestamp(),
+        false => 0,
+    });
     Ok(match ty.oid {
         oid::DATE => Datum::Date(datetime::parse_date(text, &style, now)?),
         oid::TIME => Datum::Time(datetime::parse_time(text, &style, now)?),
@@ -137,14 +146,18 @@ fn input_time(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Dat
     })
 }
 
+/// Whether the text names a time relative to the present, or takes its UTC offset from today's date.
+fn may_depend_on_clock(ty: Type, text: &str) -> bool {
+    let has = |word: &str| {
+        let mut windows = text.as_bytes().windows(word.len());
+        windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+    };
+    ty.oid == oid::TIMETZ || ["now", "today", "tomorrow", "yesterday"].into_iter().any(has)
+}
+
 fn vector(text: &str, element_type: u32, parse: impl Fn(&str) -> SqlResult<Datum>) -> SqlResult<Datum> {
     let elements = text.split_whitespace().map(parse).collect::<SqlResult<Vec<Datum>>>()?;
-    // Vectors count from zero, and an empty one has a dimension of length 0.
-    Ok(Datum::Array(Arc::new(Array {
-        element_type,
-        dimensions: vec![(elements.len() as i32, 0)],
-        elements,
-    })))
+    Ok(array::zero_based(element_type, elements))
 }
 
 /// Refuses NUL, which no text may hold.

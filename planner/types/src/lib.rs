@@ -10,12 +10,14 @@
 //! everything here takes the [`Type`] beside the value.
 
 pub mod abbreviation;
+pub mod acl_item;
 pub mod array;
 pub mod binary;
 pub mod bytes;
 pub mod calendar;
 pub mod character;
 pub mod datetime;
+pub mod encoding;
 pub mod enumeration;
 pub mod error;
 pub mod function;
@@ -30,10 +32,13 @@ pub mod numeric;
 pub mod oid;
 mod output;
 mod posix;
+mod quote_all;
 pub mod record;
 pub mod reg;
 pub mod session;
 pub mod shape;
+pub mod size;
+pub mod standard;
 pub mod style;
 mod table;
 pub mod user;
@@ -46,9 +51,12 @@ pub use input::input;
 pub use modifier::{apply_modifier, modifier_in, modifier_out};
 pub use name::{format_type, parse_type};
 pub use output::{as_str, output, to_text};
+pub use quote_all::as_session_quotes;
 pub use session::SessionFacts;
 pub use style::Style;
-pub use table::{TypeInfo, all, array_of, category, element_of, info, is_preferred, is_row, lookup_name};
+pub use table::{
+    TypeInfo, all, array_of, category, element_of, info, is_preferred, is_row, lookup_name, vector_element,
+};
 
 /// A PostgreSQL type with its modifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use storage::Datum;
 
 use super::invalid::mismatch;
-use super::{Type, array, bytes, character, datetime, element_of, number, oid, record, reg};
+use super::{Type, array, bytes, character, datetime, element_of, number, oid, record, reg, size};
 use crate::SessionFacts;
 use crate::SqlResult;
 use crate::shape;
@@ -13,8 +13,15 @@ use crate::shape;
 /// Appends the text of a value, as its type's output function prints it. NULL appends nothing: it has no text.
 ///
 /// # Errors
-/// XX000 if the value is not held the way its type says.
+/// XX000 if the value is not held the way its type says; 54000 or 53200 if the text is too long.
 pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut String) -> SqlResult<()> {
+    let expected = match datum {
+        Datum::Text(value) | Datum::Json(value) => value.len(),
+        Datum::Bytea(value) => 2 * value.len(),
+        Datum::Jsonb(value) => value.size(),
+        _ => 0,
+    };
+    size::reserve(out, expected)?;
     match datum {
         Datum::Null => {}
         Datum::Bool(value) => out.push(if *value { 't' } else { 'f' }),

@@ -107,6 +107,7 @@ pub fn write(
         }
         scratch.clear();
         field(index, datum, &mut scratch)?;
+        super::size::reserve(out, scratch.len() + 3)?;
         let quotes =
             scratch.is_empty() || scratch.contains(|c: char| matches!(c, '"' | '\\' | '(' | ')' | ',') || is_space(c));
         if !quotes {

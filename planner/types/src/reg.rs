@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::number::{parse_oid, trim};
-use super::{Type, format_type, name, oid};
+use super::{Type, format_type, ident, name, oid};
 use crate::SessionFacts;
 use crate::function as functions;
 use crate::{SqlError, SqlResult, SqlState};
@@ -45,32 +45,23 @@ pub fn parse(type_oid: u32, text: &str, session: &dyn SessionFacts) -> SqlResult
 /// Finds an object by name; `None` if there is none (`to_regclass` and its kin).
 pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
     Ok(match type_oid {
-        oid::REGTYPE => match name::parse_type(body)? {
-            Some(ty) => Some(ty.oid),
-            None => match body.strip_suffix("[]") {
-                Some(element) => session
-                    .object_oid(oid::REGTYPE, element.trim_end())
-                    .and_then(super::array_of),
-                None => session.object_oid(oid::REGTYPE, body),
-            },
-        },
+        oid::REGTYPE => find_type(body, session)?,
         oid::REGPROC => {
-            let found = functions::by_name(unqualified(body));
+            let found = built_in_functions(body);
             if found.len() > 1 {
                 return Err(SqlError::new(
                     SqlState::AMBIGUOUS_FUNCTION,
                     format!("more than one function named \"{body}\""),
                 ));
             }
-            let found = found.first().map(|function| function.oid);
-            match found.or_else(|| functions::io_function_oid(unqualified(body))) {
-                Some(found) => Some(found),
+            match found.first() {
+                Some(function) => Some(function.oid),
                 None => session.routine_oid(body, None)?,
             }
         }
         oid::REGPROCEDURE => procedure(body, session)?,
         oid::REGOPER => {
-            let found = functions::operators(unqualified(body));
+            let found = functions::operators(ident::without_catalog(body));
             if found.len() > 1 {
                 return Err(SqlError::new(
                     SqlState::AMBIGUOUS_FUNCTION,
@@ -80,7 +71,7 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<
             found.first().map(|operator| operator.oid)
         }
         oid::REGOPERATOR => operator(body, session)?,
-        oid::REGCOLLATION => match unqualified(body).trim_matches('"') {
+        oid::REGCOLLATION => match ident::without_catalog(body).trim_matches('"') {
             "default" => Some(100),
             "C" => Some(950),
             "POSIX" => Some(951),
@@ -90,8 +81,32 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<
     })
 }
 
-fn unqualified(body: &str) -> &str {
-    body.strip_prefix("pg_catalog.").unwrap_or(body)
+fn find_type(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
+    if let Some(ty) = name::parse_type(body)? {
+        return Ok(Some(ty.oid));
+    }
+    let (element, is_array) = name::split_array(body)?;
+    let user = session.object_oid(oid::REGTYPE, element);
+    let user = if is_array { user.and_then(super::array_of) } else { user };
+    // `_name` is the array type over `name`.
+    let by_array_name = || {
+        let (schema, name) = ident::split_schema(element);
+        let schema = schema.map_or_else(String::new, |schema| ident::quote_ident(&schema) + ".");
+        let name = ident::quote_ident(ident::take(name).0.strip_prefix('_')?);
+        super::array_of(session.object_oid(oid::REGTYPE, &(schema + &name))?)
+    };
+    Ok(user.or_else(by_array_name).or_else(|| name::lacking_type(body)))
+}
+
+/// The built-in functions of a name, which may be quoted or qualified.
+fn built_in_functions(text: &str) -> &'static [&'static functions::Function] {
+    let (schema, name) = ident::split_schema(text);
+    let (name, "") = ident::take(name) else { return &[] };
+    match schema.as_deref() {
+        None | Some("pg_catalog") => functions::by_name(&name),
+        Some("information_schema") if name.starts_with("_pg_") => functions::by_name(&name),
+        Some(schema) => functions::by_name(&format!("{schema}.{name}")),
+    }
 }
 
 /// `name(type, …)`
@@ -100,8 +115,7 @@ fn procedure(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "expected a left parenthesis"));
     };
     let args = type_list(args, session)?;
-    let name = unqualified(function_name.trim()).to_lowercase();
-    let mut built_in = functions::by_name(&name).iter();
+    let mut built_in = built_in_functions(function_name).iter();
     match built_in.find(|function| function.args == args) {
         Some(function) => Ok(Some(function.oid)),
         None => session.routine_oid(function_name.trim(), Some(&args)),
@@ -118,7 +132,7 @@ fn operator(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "missing argument")
             .hint("Use NONE to denote the missing argument of a unary operator."));
     };
-    let found = functions::operators(unqualified(symbol.trim()));
+    let found = functions::operators(ident::without_catalog(symbol.trim()));
     Ok(found
         .iter()
         .find(|operator| operator.left == left && operator.right == right)
@@ -129,7 +143,13 @@ fn type_list(text: &str, session: &dyn SessionFacts) -> SqlResult<Vec<u32>> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
     }
-    text.split(',')
+    // A comma inside of parentheses belongs to a modifier.
+    let mut depth = 0;
+    let is_separator = |c: char| {
+        depth += i32::from(c == '(') - i32::from(c == ')');
+        c == ',' && depth == 0
+    };
+    text.split(is_separator)
         .map(|part| {
             let part = part.trim();
             if part.eq_ignore_ascii_case("none") {
@@ -173,14 +193,24 @@ pub fn write(type_oid: u32, value: u32, session: &dyn SessionFacts, out: &mut St
         oid::REGTYPE if super::user::is_array(value) => super::element_of(value)
             .and_then(|element| session.object_name(oid::REGTYPE, element))
             .map(|name| format!("{name}[]")),
+        oid::REGTYPE => session
+            .object_name(oid::REGTYPE, value)
+            .or_else(|| functions::lacking::type_name(value)),
         oid::REGPROC => functions::by_oid(value)
-            .map(|function| function.name)
-            .or_else(|| functions::io_function_name(value))
-            .map(str::to_owned)
+            .map(|function| match functions::by_name(function.name).len() {
+                1 => function.name.to_owned(),
+                // The name alone would not be read back.
+                _ => format!("pg_catalog.{}", function.name),
+            })
             .or_else(|| session.object_name(oid::REGPROC, value)),
         oid::REGPROCEDURE if functions::by_oid(value).is_none() => session.object_name(oid::REGPROCEDURE, value),
         oid::REGPROCEDURE => functions::by_oid(value).map(|function| {
-            let args: Vec<String> = function.args.iter().map(|&arg| format_type(Type::new(arg))).collect();
+            let type_name = |arg: &u32| {
+                let mut name = String::new();
+                write(oid::REGTYPE, *arg, session, &mut name);
+                name
+            };
+            let args: Vec<String> = function.args.iter().map(type_name).collect();
             format!("{}({})", function.name, args.join(","))
         }),
         oid::REGOPER => functions::operator_by_oid(value).map(|operator| operator.name.to_owned()),

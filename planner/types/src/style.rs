@@ -1,5 +1,6 @@
 //! Style: the settings that decide how values are read and printed, parsed once per SET.
 
+use super::encoding::Encoding;
 use super::zone::Zone;
 
 /// Format of dates (`DateStyle`, first part).
@@ -46,6 +47,8 @@ pub struct Style {
     pub bytea_escape: bool,
     /// `extra_float_digits`
     pub extra_float_digits: i32,
+    /// `client_encoding`, which text inside binary values is in.
+    pub encoding: Encoding,
 }
 
 impl Default for Style {
@@ -58,6 +61,7 @@ impl Default for Style {
             zone: Zone::UTC,
             bytea_escape: false,
             extra_float_digits: 1,
+            encoding: Encoding::UTF8,
         }
     }
 }
@@ -78,6 +82,7 @@ impl Style {
                 }
             }
             "timezone" => self.zone = Zone::from_setting(value)?,
+            "client_encoding" => self.encoding = Encoding::from_name(value)?,
             "bytea_output" => {
                 self.bytea_escape = match value.to_ascii_lowercase().as_str() {
                     "hex" => false,

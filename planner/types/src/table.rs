@@ -134,6 +134,15 @@ pub fn element_of(oid: u32) -> Option<u32> {
     info(oid).filter(|info| info.is_array()).map(|info| info.element)
 }
 
+/// The element type of `int2vector` or `oidvector`, which are arrays that count from zero and have a text of their own.
+pub fn vector_element(oid: u32) -> Option<u32> {
+    match oid {
+        super::oid::INT2VECTOR => Some(super::oid::INT2),
+        super::oid::OIDVECTOR => Some(super::oid::OID),
+        _ => None,
+    }
+}
+
 /// Whether a type is a row type: of a table, of CREATE TYPE … AS, or an anonymous record.
 pub fn is_row(oid: u32) -> bool {
     oid == super::oid::RECORD || (user::is_plain(oid) && info(oid).is_none())

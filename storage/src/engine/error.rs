@@ -31,6 +31,15 @@ pub enum EngineError {
         /// The directory.
         path: PathBuf,
     },
+    /// The directory lacks data that was acknowledged, or cannot be read. Opening it has changed nothing. Restore it, copy
+    /// it anew from other nodes, or accept the loss.
+    #[error("the data directory is damaged: {}: {reason}", .file.display())]
+    Damaged {
+        /// The file that is damaged or missing.
+        file: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
     /// The device is full. Retry after space was freed; nothing was lost.
     #[error("no space left on device: {0}")]
     NoSpace(String),
@@ -50,6 +59,7 @@ impl EngineError {
             EngineError::InUse { .. }
             | EngineError::NewerFormat { .. }
             | EngineError::NotADataDirectory { .. }
+            | EngineError::Damaged { .. }
             | EngineError::Io(_)
             | EngineError::Corrupted(_) => false,
         }
@@ -72,6 +82,13 @@ impl From<rocksdb::Error> for EngineError {
 }
 
 impl EngineError {
+    pub(crate) fn damaged(file: impl Into<PathBuf>, reason: impl Into<String>) -> Self {
+        EngineError::Damaged {
+            file: file.into(),
+            reason: reason.into(),
+        }
+    }
+
     /// Wraps an error of the file system with the path it concerns.
     pub(crate) fn file(path: &std::path::Path, error: std::io::Error) -> Self {
         let text = format!("{}: {error}", path.display());
@@ -88,6 +105,7 @@ impl From<EngineError> for StorageError {
         match error {
             EngineError::NoSpace(_) => StorageError::DiskFull,
             EngineError::Corrupted(text) => StorageError::Corrupted(text),
+            error @ EngineError::Damaged { .. } => StorageError::Corrupted(error.to_string()),
             EngineError::Io(text) => StorageError::Io(text),
             error @ (EngineError::InUse { .. }
             | EngineError::NewerFormat { .. }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use rocksdb::BoundColumnFamily;
 
+use super::damage::Reports;
 use super::directory::DirectoryLock;
+use super::reclaim::Deleted;
 use super::{Db, EngineError, Snapshot, View};
 
 /// Prefix of the keys in local metadata that say which generation of a shard's family is current.
@@ -23,6 +25,11 @@ pub(crate) fn local_key(shard: u64) -> Vec<u8> {
 /// Shard of a key written by [`local_key`].
 pub(crate) fn parse_local_key(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(key.strip_prefix(LOCAL_PREFIX)?.try_into().ok()?))
+}
+
+/// Shard and generation of an entry of local metadata, if its key was written by [`local_key`].
+pub(crate) fn parse_local_entry((key, value): (&[u8], &[u8])) -> Option<(u64, u32)> {
+    Some((parse_local_key(key)?, u32::from_be_bytes(value.try_into().ok()?)))
 }
 
 /// Name of a shard's family.
@@ -46,7 +53,10 @@ pub struct Family {
 struct Inner {
     handle: Arc<BoundColumnFamily<'static>>,
     db: Arc<Db>,
+    name: String,
     shard: Option<(u64, u32)>,
+    reports: Arc<Reports>,
+    deleted: Deleted,
     _lock: Arc<DirectoryLock>,
 }
 
@@ -54,8 +64,8 @@ impl Family {
     pub(crate) fn bind(
         db: &Arc<Db>,
         lock: &Arc<DirectoryLock>,
+        reports: &Arc<Reports>,
         name: &str,
-        shard: Option<(u64, u32)>,
     ) -> Result<Self, EngineError> {
         let handle = db
             .cf_handle(name)
@@ -67,7 +77,10 @@ impl Family {
         let inner = Inner {
             handle,
             db: db.clone(),
-            shard,
+            name: name.to_owned(),
+            shard: parse_name(name),
+            reports: reports.clone(),
+            deleted: Deleted::default(),
             _lock: lock.clone(),
         };
         Ok(Self { inner: Arc::new(inner) })
@@ -79,6 +92,19 @@ impl Family {
 
     pub(crate) fn db(&self) -> &Arc<Db> {
         &self.inner.db
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.inner.name
+    }
+
+    pub(super) fn deleted(&self) -> &Deleted {
+        &self.inner.deleted
+    }
+
+    /// Converts the error of a read, and reports it if it is damage.
+    pub(crate) fn read_failed(&self, error: rocksdb::Error) -> EngineError {
+        self.inner.reports.read_failed(self.db(), &self.inner.name, error)
     }
 
     /// Shard and generation, if this is a shard's family.

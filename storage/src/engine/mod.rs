@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   DIR/VERSION   format of the directory, checked before RocksDB is opened
+//!   DIR/SYNCED    how much of the write-ahead log and the manifest has been synced
 //!   DIR/LOCK      held (flock) while a process has the directory open
 //!   DIR/db        RocksDB:
 //!        default         local metadata: identity, current family names      WAL, synced
@@ -23,6 +24,8 @@
 //! - **E3** [`Engine::sync_log`] makes every earlier [`Durability::Logged`] write durable. It does not hold RocksDB's write
 //!   queue while the device works, so state machines go on applying during a sync; a write with RocksDB's own `sync`
 //!   option would make each of them wait for it.
+//! - **E4** A directory opens only if it holds every write that was reported durable, and a refusal changes nothing. Logged
+//!   batches are numbered, the watermark in `SYNCED` records the last synced one, and a read-only replay must reach it.
 //!
 //! # Why one RocksDB
 //!
@@ -30,14 +33,31 @@
 //! and its own memory budget each.
 
 mod batch;
+mod damage;
 mod directory;
 mod error;
 mod family;
+mod files;
+mod load;
+mod memory;
+mod numbering;
+mod open;
 mod options;
+mod pressure;
+mod properties;
+mod reader;
+mod reclaim;
+mod salvage;
+mod scrub;
 mod sst;
 mod stats;
+mod verify;
 mod view;
+mod watermark;
+mod worker;
 
+#[cfg(test)]
+mod damage_tests;
 #[cfg(test)]
 mod tests;
 
@@ -47,12 +67,18 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use rocksdb::{AsColumnFamilyRef, ColumnFamilyDescriptor, DBWithThreadMode, FlushOptions, MultiThreaded, WriteOptions};
+use rocksdb::{AsColumnFamilyRef, DBWithThreadMode, FlushOptions, MultiThreaded, WriteOptions};
 
 pub use batch::Batch;
+pub use damage::Damage;
 pub use error::EngineError;
 pub use family::Family;
+pub use load::Loader;
+pub use memory::MemoryUse;
 pub use options::EngineOptions;
+pub use properties::Property;
+pub use salvage::{Losses, Salvage};
+pub use scrub::{Scrub, ScrubOptions};
 pub use stats::EngineStats;
 pub use view::{Cursor, Pinned, Snapshot, View};
 
@@ -92,82 +118,26 @@ pub struct Engine {
     families: Mutex<HashMap<u64, Family>>,
     scratch: Mutex<Option<Family>>,
     stats: stats::Counters,
+    reports: Arc<damage::Reports>,
+    /// Whether opening has read all table files.
+    is_verified_whole: bool,
+    /// The last logged batches. Held while one is written, so that their numbers follow the log's order.
+    numbers: Mutex<numbering::Numbers>,
+    watermark: Arc<watermark::Watermark>,
     free_space: directory::FreeSpace,
     /// Dropped last: the directory is ours until RocksDB has closed.
     _lock: Arc<directory::DirectoryLock>,
 }
 
 impl Engine {
-    /// Opens or creates a data directory.
-    ///
-    /// # Errors
-    /// [`EngineError::InUse`], [`EngineError::NewerFormat`], [`EngineError::NotADataDirectory`], or what RocksDB says.
-    pub fn open(path: impl AsRef<Path>, options: EngineOptions) -> Result<Arc<Engine>, EngineError> {
-        let path = path.as_ref().to_path_buf();
-        let lock = Arc::new(directory::prepare(&path)?);
-        let db_path = path.join("db");
-        let resources = options::Resources::new(&options);
-        let db_options = options::database(&options, &resources);
-        let existing = match Db::list_cf(&db_options, &db_path) {
-            Ok(names) => names,
-            Err(_) if !db_path.join("CURRENT").exists() => Vec::new(),
-            Err(error) => return Err(error.into()),
-        };
-        let mut descriptors = vec![
-            ColumnFamilyDescriptor::new(LOCAL_FAMILY, options::local_family(&resources)),
-            ColumnFamilyDescriptor::new(LOG_FAMILY, options::log_family(&options, &resources)),
-        ];
-        for name in existing
-            .iter()
-            .filter(|name| *name != LOCAL_FAMILY && *name != LOG_FAMILY)
-        {
-            descriptors.push(ColumnFamilyDescriptor::new(
-                name,
-                options::shard_family(&options, &resources),
-            ));
-        }
-        let db = Arc::new(Db::open_cf_descriptors(&db_options, &db_path, descriptors)?);
-        let log = Family::bind(&db, &lock, LOG_FAMILY, None)?;
-        let local = Family::bind(&db, &lock, LOCAL_FAMILY, None)?;
-        let engine = Engine {
-            db,
-            options,
-            resources,
-            free_space: directory::FreeSpace::new(&path),
-            path,
-            log,
-            local,
-            families: Mutex::new(HashMap::new()),
-            scratch: Mutex::new(None),
-            stats: stats::Counters::default(),
-            _lock: lock,
-        };
-        engine.drop_abandoned(&existing)?;
-        Ok(Arc::new(engine))
-    }
-
-    /// Drops families that are not current (E1): a crash came between their creation and their switch, or between a
-    /// switch and the removal of what it replaced.
-    fn drop_abandoned(&self, existing: &[String]) -> Result<(), EngineError> {
-        for name in existing
-            .iter()
-            .filter(|name| *name != LOCAL_FAMILY && *name != LOG_FAMILY)
-        {
-            let current = match family::parse_name(name) {
-                Some((shard, generation)) => self.current_generation(shard)? == Some(generation),
-                None => false,
-            };
-            if !current {
-                tracing::info!(family = %name, "dropping an abandoned column family");
-                self.db.drop_cf(name)?;
-            }
-        }
-        Ok(())
-    }
-
     /// The data directory.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Where temporary files go. It is emptied when the data directory is opened.
+    pub fn temporary_directory(&self) -> PathBuf {
+        self.path.join("tmp")
     }
 
     /// The family of the Raft log of all groups.
@@ -189,7 +159,24 @@ impl Engine {
         self.write(batch, Durability::Synced)
     }
 
+    /// Records outside RocksDB whether this node belongs to a cluster of several nodes, so that it is still known when the
+    /// database is damaged: see [`Salvage::has_peers`].
+    pub fn record_peers(&self, has_peers: bool) -> Result<(), EngineError> {
+        self.watermark.set_has_peers(has_peers)
+    }
+
     // ---- families ----
+
+    fn bind(&self, name: &str) -> Result<Family, EngineError> {
+        Family::bind(&self.db, &self._lock, &self.reports, name)
+    }
+
+    /// Drops a column family, and with it the damage that was found in it.
+    fn remove(&self, name: &str) -> Result<(), EngineError> {
+        self.db.drop_cf(name)?;
+        self.reports.withdraw(name);
+        Ok(())
+    }
 
     fn current_generation(&self, shard: u64) -> Result<Option<u32>, EngineError> {
         let key = family::local_key(shard);
@@ -215,10 +202,7 @@ impl Engine {
             return Ok(family.clone());
         }
         let family = match self.current_generation(shard)? {
-            Some(generation) => {
-                let name = family::name(shard, generation);
-                Family::bind(&self.db, &self._lock, &name, Some((shard, generation)))?
-            }
+            Some(generation) => self.bind(&family::name(shard, generation))?,
             None => {
                 let (family, generation) = self.create_family(shard)?;
                 self.local_put(&family::local_key(shard), &generation.to_be_bytes())?;
@@ -254,7 +238,8 @@ impl Engine {
         let name = family::name(shard, generation);
         self.db
             .create_cf(&name, &options::shard_family(&self.options, &self.resources))?;
-        let family = Family::bind(&self.db, &self._lock, &name, Some((shard, generation)))?;
+        self.watermark.record_manifest()?;
+        let family = self.bind(&name)?;
         Ok((family, generation))
     }
 
@@ -277,7 +262,7 @@ impl Engine {
         self.local_put(&family::local_key(shard), &generation.to_be_bytes())?;
         families.insert(shard, staged.clone());
         if let Some(old) = old.filter(|old| *old != generation) {
-            self.db.drop_cf(&family::name(shard, old))?;
+            self.remove(&family::name(shard, old))?;
         }
         Ok(())
     }
@@ -317,7 +302,7 @@ impl Engine {
             .cf_handle(&name)
             .is_some_and(|handle| handle.inner() == staged.handle().inner());
         if is_there && self.current_generation(shard)? != Some(generation) {
-            self.db.drop_cf(&name)?;
+            self.remove(&name)?;
         }
         Ok(())
     }
@@ -330,7 +315,7 @@ impl Engine {
             let mut batch = Batch::new();
             batch.delete(&self.local, &family::local_key(shard));
             self.write(batch, Durability::Synced)?;
-            self.db.drop_cf(&family::name(shard, generation))?;
+            self.remove(&family::name(shard, generation))?;
         }
         Ok(())
     }
@@ -344,7 +329,7 @@ impl Engine {
         }
         self.db
             .create_cf(SCRATCH_FAMILY, &options::shard_family(&self.options, &self.resources))?;
-        let family = Family::bind(&self.db, &self._lock, SCRATCH_FAMILY, None)?;
+        let family = self.bind(SCRATCH_FAMILY)?;
         *scratch = Some(family.clone());
         Ok(family)
     }
@@ -352,23 +337,44 @@ impl Engine {
     // ---- writing ----
 
     /// Writes a batch atomically; readers see all of it or nothing. A batch belongs to families of one durability.
-    pub fn write(&self, batch: Batch, durability: Durability) -> Result<(), EngineError> {
+    pub fn write(&self, mut batch: Batch, durability: Durability) -> Result<(), EngineError> {
         let bytes = batch.bytes();
+        if durability == Durability::Replayed {
+            self.write_batch(batch, durability)?;
+        } else {
+            let mut numbers = self.numbers.lock();
+            let mut next = *numbers;
+            next.log = numbering::stamp(&mut batch, &self.log, next.log);
+            if durability == Durability::Synced {
+                next.local = numbering::stamp(&mut batch, &self.local, next.local);
+            }
+            self.write_batch(batch, durability)?;
+            *numbers = next;
+            if durability == Durability::Synced {
+                self.watermark.raise(next)?;
+            }
+        }
+        self.stats.wrote(durability, bytes);
+        Ok(())
+    }
+
+    fn write_batch(&self, batch: Batch, durability: Durability) -> Result<(), EngineError> {
         let mut options = WriteOptions::default();
         match durability {
             Durability::Replayed => options.disable_wal(true),
             Durability::Logged => {}
             Durability::Synced => options.set_sync(true),
         }
-        self.db.write_opt(batch.into_inner(), &options)?;
-        self.stats.wrote(durability, bytes);
-        Ok(())
+        let written = self.db.write_opt(batch.into_inner(), &options);
+        written.map_err(|error| self.reports.write_failed(&self.db, error))
     }
 
     /// Makes every earlier [`Durability::Logged`] write durable (E3).
     pub fn sync_log(&self) -> Result<(), EngineError> {
         let started = Instant::now();
+        let written = *self.numbers.lock();
         self.db.flush_wal(true)?;
+        self.watermark.raise(written)?;
         self.stats.synced(started.elapsed());
         Ok(())
     }
@@ -377,8 +383,9 @@ impl Engine {
     pub fn flush(&self, family: &Family) -> Result<(), EngineError> {
         let mut options = FlushOptions::default();
         options.set_wait(true);
-        self.db.flush_cf_opt(family.handle(), &options)?;
-        Ok(())
+        let flushed = self.db.flush_cf_opt(family.handle(), &options);
+        flushed.map_err(|error| self.reports.write_failed(&self.db, error))?;
+        self.watermark.record_manifest()
     }
 
     /// Makes everything durable: the next start has nothing to replay.
@@ -387,7 +394,8 @@ impl Engine {
         for family in &families {
             self.flush(family)?;
         }
-        self.sync_log()
+        self.sync_log()?;
+        self.watermark.sync()
     }
 
     /// Reclaims the space of deleted and overwritten keys of a family in a range; slow.

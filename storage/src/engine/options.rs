@@ -15,16 +15,27 @@ pub struct EngineOptions {
     pub wal_bytes_max: u64,
     /// Free space below which writes are refused.
     pub free_space_reserve_bytes: u64,
+    /// How much of the table files is read to verify their checksums when the directory is opened; the scrub reads the rest.
+    pub verify_bytes_max: u64,
 }
 
 impl Default for EngineOptions {
     fn default() -> Self {
+        let memory = crate::memory::limits();
         Self {
-            block_cache_bytes: 256 * MIB,
-            write_buffers_bytes: 256 * MIB,
+            block_cache_bytes: memory.block_cache,
+            write_buffers_bytes: memory.memtables,
             wal_bytes_max: 512 << 20,
             free_space_reserve_bytes: 256 << 20,
+            verify_bytes_max: 256 << 20,
         }
+    }
+}
+
+impl EngineOptions {
+    /// Size of a memtable of the log or of a shard.
+    pub(crate) fn memtable_bytes(&self) -> usize {
+        (self.write_buffers_bytes / 4).max(MIB)
     }
 }
 
@@ -43,23 +54,27 @@ impl Resources {
             write_buffers: WriteBufferManager::new_write_buffer_manager(options.write_buffers_bytes, false),
         }
     }
+
+    /// Bytes in the block cache and in memtables.
+    pub(crate) fn used_bytes(&self) -> (usize, usize) {
+        (self.cache.get_usage(), self.write_buffers.get_usage())
+    }
 }
 
 /// Options of the database as a whole.
 pub(crate) fn database(engine: &EngineOptions, resources: &Resources) -> Options {
     let mut options = Options::default();
-    options.create_if_missing(true);
-    options.create_missing_column_families(true);
     options.set_write_buffer_manager(&resources.write_buffers);
     options.set_max_total_wal_size(engine.wal_bytes_max);
-    // A torn last record is a write nobody was told of; anything after a hole would break the log's order.
+    // Replay stops at the first bad record. Verification has shown that nobody was told of anything from there on (E4). The
+    // stricter modes would refuse the unsynced garbage that a power cut leaves, and still accept a log that was cut short.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     let jobs = std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 8)) as i32;
     options.set_max_background_jobs(jobs);
     // Spread the write-back of flushes and compactions, or a log sync waits for all of it at once.
     options.set_bytes_per_sync(MIB as u64);
     // RocksDB keeps files open; its default of no limit exhausts `ulimit -n` on large data.
-    options.set_max_open_files(4096);
+    options.set_max_open_files(crate::open_files::table_count_max(crate::open_files::limit()) as i32);
     // Iterators and handles of dropped families must not delete files on the thread of a statement.
     options.set_avoid_unnecessary_blocking_io(true);
     options.set_skip_stats_update_on_db_open(true);
@@ -104,7 +119,7 @@ pub(crate) fn shard_family(engine: &EngineOptions, resources: &Resources) -> Opt
     ]);
     options.set_level_compaction_dynamic_level_bytes(true);
     // The sum over all families is bounded by the write buffer manager; one family alone may take a quarter of it.
-    options.set_write_buffer_size((engine.write_buffers_bytes / 4).max(MIB));
+    options.set_write_buffer_size(engine.memtable_bytes());
     options.set_max_write_buffer_number(4);
     // Nine families allocate arenas even when idle: small blocks keep that at kilobytes.
     options.set_arena_block_size(256 << 10);
@@ -118,7 +133,7 @@ pub(crate) fn log_family(engine: &EngineOptions, resources: &Resources) -> Optio
     let mut options = Options::default();
     options.set_block_based_table_factory(&table(resources, 32 << 10));
     options.set_compression_type(DBCompressionType::Lz4);
-    options.set_write_buffer_size((engine.write_buffers_bytes / 4).max(MIB));
+    options.set_write_buffer_size(engine.memtable_bytes());
     // Merging two memtables into a file lets a purge in the second delete most of the first before it is written.
     options.set_min_write_buffer_number_to_merge(2);
     options.set_max_write_buffer_number(4);

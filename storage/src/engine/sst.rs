@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rocksdb::{IngestExternalFileOptions, SstFileWriter};
 
-use super::{Engine, EngineError, Family, View, options};
+use super::files::{self, Scratch};
+use super::verify::is_unreadable;
+use super::{Db, Engine, EngineError, Family, LOCAL_FAMILY, View, options, reader};
 
 impl Engine {
     /// Directory for files on their way in or out; emptied when the data directory is opened. On the same device as the
@@ -42,16 +44,50 @@ impl Engine {
         Ok(files)
     }
 
+    /// Verifies the checksums of files that another node has exported. RocksDB would ingest them unread, and a compaction that
+    /// met a bad block later would stop all writes.
+    ///
+    /// # Errors
+    /// [`EngineError::Corrupted`] if one is damaged.
+    pub fn verify_files(&self, paths: &[PathBuf]) -> Result<(), EngineError> {
+        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        if paths.is_empty() {
+            return Ok(());
+        }
+        // RocksDB's C interface reads a table file only as part of a database.
+        let name = format!("verify-{}", NUMBER.fetch_add(1, Ordering::Relaxed));
+        let scratch = Scratch::create(self.tmp().join(name))?;
+        let mut links = Vec::new();
+        for (index, path) in paths.iter().enumerate() {
+            links.push(scratch.0.join(format!("received-{index}")));
+            files::link(path, &links[index])?;
+        }
+        let mut options = reader::options();
+        options.create_if_missing(true);
+        options.set_disable_auto_compactions(true);
+        let db = Db::open_cf_with_opts(&options, scratch.0.join("db"), [(LOCAL_FAMILY, options.clone())])?;
+        let mut ingest = IngestExternalFileOptions::default();
+        ingest.set_move_files(true);
+        let ingested = db.ingest_external_file_opts(&ingest, links);
+        match ingested.and_then(|()| reader::scan_all(&db, LOCAL_FAMILY)) {
+            Err(error) if is_unreadable(&error) => Err(EngineError::Corrupted(error.into_string())),
+            read => Ok(read?),
+        }
+    }
+
     /// Moves exported files into a family that was just staged. On return their contents are durable.
     pub fn ingest(&self, family: &Family, files: Vec<PathBuf>) -> Result<(), EngineError> {
         if files.is_empty() {
             return Ok(());
         }
+        // After a power cut RocksDB refuses a family with files if a log older than the family has a torn end.
+        self.db.flush_wal(true)?;
         let mut ingest = IngestExternalFileOptions::default();
         ingest.set_move_files(true);
         self.db.ingest_external_file_cf_opts(family.handle(), &ingest, files)?;
         Ok(())
     }
+
     /// Copies keys of a view, from `from` up to and without `to`, into families that were staged: each to that at the
     /// position `choose` gives, if any. By files that are moved in when they have `file_bytes_max`: a copy of any size passes
     /// by memtables and level 0, whose limits would hold up whoever else writes.

@@ -2,7 +2,7 @@
 
 use super::{Batch, Durability, Engine, EngineError, EngineOptions};
 
-fn small() -> EngineOptions {
+pub(super) fn small() -> EngineOptions {
     EngineOptions {
         block_cache_bytes: 8 << 20,
         write_buffers_bytes: 16 << 20,
@@ -10,14 +10,14 @@ fn small() -> EngineOptions {
     }
 }
 
-fn put(engine: &Engine, shard: u64, key: &str, value: &str) {
+pub(super) fn put(engine: &Engine, shard: u64, key: &str, value: &str) {
     let family = engine.family(shard).unwrap();
     let mut batch = Batch::new();
     batch.put(&family, key.as_bytes(), value.as_bytes());
     engine.write(batch, Durability::Replayed).unwrap();
 }
 
-fn get(engine: &Engine, shard: u64, key: &str) -> Option<String> {
+pub(super) fn get(engine: &Engine, shard: u64, key: &str) -> Option<String> {
     let view = engine.family(shard).unwrap().newest();
     view.get(key.as_bytes())
         .unwrap()
@@ -51,14 +51,17 @@ fn a_view_keeps_the_directory_in_use() {
 }
 
 #[test]
-fn an_older_format_is_read_and_from_then_on_the_present_one() {
+fn an_older_format_stays_until_it_is_raised_and_never_falls() {
     let directory = tempfile::tempdir().unwrap();
     drop(Engine::open(directory.path(), small()).unwrap());
     let version = directory.path().join("VERSION");
-    let present = std::fs::read_to_string(&version).unwrap();
     std::fs::write(&version, "cambium 1\n").unwrap();
-    drop(Engine::open(directory.path(), small()).unwrap());
-    assert_eq!(std::fs::read_to_string(&version).unwrap(), present);
+    let engine = Engine::open(directory.path(), small()).unwrap();
+    assert_eq!(std::fs::read_to_string(&version).unwrap(), "cambium 1\n");
+    for format in [9, 8] {
+        engine.raise_format(format).unwrap();
+        assert_eq!(std::fs::read_to_string(&version).unwrap(), "cambium 9\n");
+    }
 }
 
 #[test]
@@ -103,7 +106,7 @@ fn replayed_writes_are_lost_unless_flushed_and_logged_ones_are_not() {
     assert_eq!(after.log().newest().get(b"c").unwrap().as_deref(), Some(&b"logged"[..]));
 }
 
-fn copy_directory(from: &std::path::Path, to: &std::path::Path) {
+pub(super) fn copy_directory(from: &std::path::Path, to: &std::path::Path) {
     for entry in std::fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let target = to.join(entry.file_name());

@@ -80,10 +80,10 @@ impl View {
         }
         let db = self.family.db();
         let value = match &self.snapshot {
-            None => PLAIN.with(|options| db.get_pinned_cf_opt(self.family.handle(), key, options))?,
-            Some(_) => db.get_pinned_cf_opt(self.family.handle(), key, &self.read_options())?,
+            None => PLAIN.with(|options| db.get_pinned_cf_opt(self.family.handle(), key, options)),
+            Some(_) => db.get_pinned_cf_opt(self.family.handle(), key, &self.read_options()),
         };
-        Ok(value.map(Pinned))
+        Ok(value.map_err(|error| self.family.read_failed(error))?.map(Pinned))
     }
 
     /// Walks keys from `from` up to and without `to`; `None` is unbounded. The cursor sees the state at its creation, and
@@ -113,7 +113,7 @@ impl View {
         Cursor {
             raw,
             _snapshot: self.snapshot.clone(),
-            _family: self.family.clone(),
+            family: self.family.clone(),
         }
     }
 }
@@ -122,7 +122,7 @@ impl View {
 pub struct Cursor {
     raw: DBRawIteratorWithThreadMode<'static, Db>,
     _snapshot: Option<Snapshot>,
-    _family: Family,
+    family: Family,
 }
 
 impl Cursor {
@@ -169,6 +169,6 @@ impl Cursor {
     }
     /// What went wrong, if anything. To be asked whenever [`item`](Self::item) is `None`.
     pub fn status(&self) -> Result<(), EngineError> {
-        Ok(self.raw.status()?)
+        self.raw.status().map_err(|error| self.family.read_failed(error))
     }
 }

@@ -164,6 +164,11 @@ pub fn check_family(view: &View, safe_point: u64) -> Result<(), String> {
     cursor.status().map_err(|error| error.to_string())
 }
 
+/// Whether an encoded version deletes its row or index entry.
+pub fn is_removal(encoded: &[u8]) -> bool {
+    kind_of(encoded).is_ok_and(|(_, is_absent)| is_absent)
+}
+
 /// Whether a version is a base, and whether it says that there is nothing.
 fn kind_of(encoded: &[u8]) -> Result<(bool, bool), StorageError> {
     if is_entry(encoded) {

@@ -23,6 +23,7 @@ mod clear;
 mod collect;
 mod encoded;
 mod entry;
+mod flatten;
 mod layout;
 mod pieces;
 mod row;
@@ -38,8 +39,9 @@ mod tests;
 
 pub use chain::Unapplied;
 pub use clear::Clears;
-pub use collect::{NewVersion, check_family, collect_key, consolidate, keys_below, keys_with_garbage};
+pub use collect::{NewVersion, check_family, collect_key, consolidate, is_removal, keys_below, keys_with_garbage};
 pub use entry::{decode_entry, encode_entry, newest_entries, scan_entries};
+pub use flatten::{Effect, effect_of, flatten};
 pub use layout::{HEADER_SIZE, entry_key, entry_range, id_of, row_key, row_range, value_range};
 pub use pieces::cut_rows;
 pub use row::{Asked, Changes, RowState, Wanted, changes_of, changes_since, newest_row, row_at};

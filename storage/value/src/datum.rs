@@ -292,6 +292,15 @@ impl Datum {
             }
     }
 
+    /// As [`size`](Self::size), without walking an array: its first element stands for all.
+    pub fn estimated_size(&self) -> usize {
+        match self {
+            Self::Array(value) => value.elements.len() * value.elements.first().map_or(0, Datum::estimated_size) + 80,
+            Self::Record(fields) => fields.iter().map(Datum::estimated_size).sum::<usize>() + 16,
+            _ => self.size(),
+        }
+    }
+
     /// Position of the variant among variants; orders values that should never meet.
     fn rank(&self) -> u8 {
         match self {

@@ -6,6 +6,7 @@ pub mod datum;
 pub mod error;
 pub mod jsonb;
 pub mod key;
+pub mod memory;
 pub mod numeric;
 pub mod path;
 pub mod shape;

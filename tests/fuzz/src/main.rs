@@ -51,7 +51,7 @@ fn wire(input: &[u8]) -> Verdict {
     let mut buffer = BytesMut::from(input);
     let mut decoded = 0;
     while let Ok(Some(frame)) = next_frame(&mut buffer) {
-        match Message::decode(frame) {
+        match Message::decode(frame, Default::default()) {
             Ok(_) => decoded += 1,
             Err(error) => {
                 let mut output = Output::default();

@@ -2,7 +2,10 @@
 //!
 //! A golden file has one `name = hex` entry per line. Data directories hold these bytes, so an entry is never edited or removed.
 //! To record a new encoding, add it to the test and run that with `GOLDEN_APPEND=1`, which appends the entries that are missing.
+//!
+//! [`Layouts`] does the same for the messages between nodes.
 
+mod layouts;
 mod variants;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +14,7 @@ use std::io::Write;
 
 use serde::de::DeserializeOwned;
 
+pub use layouts::Layouts;
 pub use variants::variants;
 
 /// The entries of one golden file. Every method panics on a difference.

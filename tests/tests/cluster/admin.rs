@@ -449,3 +449,21 @@ async fn a_dead_node_is_replaced_at_its_own_address() -> Result<()> {
     ensure!(node["addresses"]["node"] == cluster.node_address(3), "{node}");
     cluster.finish().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_escalation_is_counted() -> Result<()> {
+    let cluster = Cluster::alone(&["--shards", "1"]).await?;
+    let members: Vec<String> = (0..1010).map(|at| format!("\"k{at}\": 1")).collect();
+    let update = format!("UPDATE t SET doc = doc || '{{{}}}'", members.join(", "));
+    let client = cluster.connect(1).await?;
+    client
+        .batch_execute("CREATE TABLE t (doc jsonb); INSERT INTO t VALUES ('{}')")
+        .await?;
+    client.batch_execute(&update).await?;
+    let (_, metrics) = cluster.page(1, "GET", "/metrics", "").await?;
+    ensure!(
+        metrics.contains("cambium_lock_escalations_total{level=\"row\"} 1"),
+        "{metrics}"
+    );
+    Ok(())
+}

@@ -8,7 +8,7 @@ use tests::binary;
 use tests::cluster::Cluster;
 
 /// Makes an authority, and certificates of nodes 1 to 3.
-fn certificates(folder: &Path) -> Result<()> {
+pub fn certificates(folder: &Path) -> Result<()> {
     let run = |arguments: &[&str]| {
         let made = Command::new(binary()?)
             .arg("cert")

@@ -2,10 +2,19 @@
 
 mod admin;
 mod certificates;
+mod damage;
+mod disk_faults;
+mod founding;
+mod ledger;
 mod minority;
+mod overload;
+mod planned;
+mod power_cut;
+mod recover;
 mod refusals;
 mod replicas;
 mod script;
 mod shutdown;
 mod stages;
 mod three_nodes;
+mod upgrade;

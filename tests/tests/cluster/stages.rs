@@ -367,8 +367,8 @@ const SELECTIVE: [&str; 21] = [
     "SELECT id FROM event WHERE (doc->>'colour')::int = 1",
 ];
 
-/// A condition that stays at home, and with it those behind.
-const AT_HOME: &str = "SELECT id FROM event WHERE current_user = 'cambium' AND doc->'deep'->>'x' = '5'";
+/// A condition that needs the session, so it stays at home.
+const AT_HOME: &str = "SELECT id FROM event WHERE doc->'deep'->>'x' = left('5' || current_user, 1)";
 
 /// What a transaction has changed it finds, whatever its conditions.
 const OWN: [&str; 11] = [

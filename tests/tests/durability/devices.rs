@@ -134,6 +134,13 @@ async fn until(client: &Client, id: &mut i32, wanted: &str) -> Result<()> {
     }
 }
 
+/// Fills the device in two steps. A commit that came before the node has noticed would be in the log, and wait there for space.
+async fn fill_completely(device: &Device, client: &Client, id: &mut i32) -> Result<()> {
+    device.fill(48 << 20)?;
+    until(client, id, "53100").await?;
+    device.fill(0)
+}
+
 async fn count(client: &Client) -> Result<i64> {
     Ok(client.query_one("SELECT count(*) FROM t", &[]).await?.get(0))
 }
@@ -173,7 +180,7 @@ async fn a_full_disk_refuses_writes_and_recovers_by_itself() -> Result<()> {
     // Space returns, and goes altogether: what is still written behind the clients' backs waits.
     device.empty()?;
     until(&client, &mut id, "").await?;
-    device.fill(0)?;
+    fill_completely(&device, &client, &mut id).await?;
     until(&client, &mut id, "53100").await?;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(count(&client).await?, i64::from(id));
@@ -181,13 +188,46 @@ async fn a_full_disk_refuses_writes_and_recovers_by_itself() -> Result<()> {
     until(&client, &mut id, "").await?;
 
     // A crash on a device without space: everything acknowledged is there when it has space again.
-    device.fill(0)?;
+    fill_completely(&device, &client, &mut id).await?;
     until(&client, &mut id, "53100").await?;
     server.kill()?;
     device.empty()?;
     let server = start()?;
     let client = server.connect().await?;
     assert_eq!(count(&client).await?, i64::from(id));
+    until(&client, &mut id, "").await?;
+    assert_eq!(count(&client).await?, i64::from(id));
+    server.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn truncate_makes_room_on_a_full_disk() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let Some(device) = Device::mount(&directory.path().join("device"))? else {
+        skip("the right to mount a tmpfs (unshare --mount)");
+        return Ok(());
+    };
+    let options = ["--free-space-reserve-mib", RESERVE_MIB, "--shards", "2"];
+    let server = Server::start_by(device.enter(&tests::binary()?), &device.folder.join("data"), &options)?;
+    let client = server.connect().await?;
+    // 38 MB that do not compress.
+    let setup = "CREATE TABLE t (id int PRIMARY KEY, text text); CREATE TABLE large (id int PRIMARY KEY, text text);
+        INSERT INTO large SELECT g, (SELECT string_agg(md5(g::text), '') FROM generate_series(1, 3000) g)
+        FROM generate_series(1, 400) g";
+    client.batch_execute(setup).await?;
+    let mut id = 0;
+    // Shortening the logs is the first thing that a node does for room. That is used up too.
+    let started = Instant::now();
+    let mut quiet_since = Instant::now();
+    while quiet_since.elapsed() < Duration::from_secs(2) || insert(&client, &mut id).await? != "53100" {
+        assert!(started.elapsed() < PATIENCE, "writes are never refused");
+        if device.free()? > 80 << 20 {
+            device.fill(80 << 20)?;
+            quiet_since = Instant::now();
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    client.batch_execute("TRUNCATE large").await?;
     until(&client, &mut id, "").await?;
     assert_eq!(count(&client).await?, i64::from(id));
     server.stop()

@@ -12,7 +12,7 @@ use tests::cluster::{Cluster, PATIENCE};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-fn fixtures() -> PathBuf {
+pub fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures")
 }
 
@@ -33,7 +33,7 @@ fn formats() -> Result<Vec<PathBuf>> {
 }
 
 /// The rows of a statement as `psql -At` prints them, or its SQLSTATE.
-async fn answer(client: &Client, statement: &str) -> Result<String> {
+pub async fn answer(client: &Client, statement: &str) -> Result<String> {
     let messages = match client.simple_query(statement).await {
         Ok(messages) => messages,
         Err(error) => {
@@ -54,7 +54,7 @@ async fn answer(client: &Client, statement: &str) -> Result<String> {
 }
 
 /// The statements of a transcript, each with its answer.
-fn read_transcript(path: &Path) -> Result<Vec<(String, String)>> {
+pub fn read_transcript(path: &Path) -> Result<Vec<(String, String)>> {
     let mut transcript: Vec<(String, String)> = Vec::new();
     for line in std::fs::read_to_string(path)?.lines() {
         match line.strip_prefix("> ") {
@@ -67,7 +67,7 @@ fn read_transcript(path: &Path) -> Result<Vec<(String, String)>> {
 }
 
 /// Runs the statements of a transcript on a node, and reports every answer that differs.
-async fn replay(cluster: &Cluster, node: usize, transcript: &[(String, String)]) -> Result<()> {
+pub async fn replay(cluster: &Cluster, node: usize, transcript: &[(String, String)]) -> Result<()> {
     let mut client = cluster.connect(node).await?;
     let mut differences = String::new();
     for (statement, expected) in transcript {
@@ -207,6 +207,42 @@ async fn a_killed_node_of_every_format_recovers() -> Result<()> {
 #[tokio::test]
 async fn a_cluster_of_every_format_starts() -> Result<()> {
     exercise_every_format("cluster.tar.xz", 3).await
+}
+
+/// See `tests/fixtures/unresolved/definitions.sql`.
+#[tokio::test]
+async fn old_definitions_are_bound_once_when_a_node_starts() -> Result<()> {
+    let mut cluster = open(&fixtures().join("unresolved/node.tar.xz"), 1).await?;
+    let shadows = "
+        CREATE FUNCTION md5(varchar) RETURNS text LANGUAGE sql IMMUTABLE RETURN $1;
+        CREATE FUNCTION length(varchar) RETURNS int LANGUAGE sql IMMUTABLE RETURN 0;
+        CREATE FUNCTION lower(varchar) RETURNS text LANGUAGE sql IMMUTABLE RETURN 'other';
+        CREATE FUNCTION unnest(int[]) RETURNS SETOF int LANGUAGE sql AS 'SELECT 0';
+        CREATE FUNCTION aside.fee(int) RETURNS int LANGUAGE sql IMMUTABLE RETURN 100;
+        ALTER TABLE visit RENAME TO stay;
+        ALTER DATABASE cambium SET TimeZone = 'UTC'";
+    cluster.connect(1).await?.batch_execute(shadows).await?;
+    // A second start changes nothing.
+    cluster.restart_all().await?;
+    let transcript = [
+        ("SELECT * FROM hidden", "82e335f7ac0e0e412b2ae15abe662110|7|stay\n"),
+        ("INSERT INTO stay (id, name) VALUES (2, 'too long')", "ERROR 23514\n"),
+        ("INSERT INTO stay (id, name) VALUES (2, 'ANN')", "ERROR 23505\n"),
+        // 'now' goes on running, as it did for those who wrote it.
+        (
+            "INSERT INTO stay (id, name) VALUES (2, 'Bo') RETURNING at, made = now(), fee, day",
+            "2024-12-31 15:00:00+00|t|1|2024\n",
+        ),
+        // The index has this row under the day that it was in Tokyo, and is not read.
+        ("SELECT id FROM stay WHERE at::date = '2025-03-01'", "1\n"),
+        ("ALTER TABLE stay ADD note text CHECK (note <> '')", ""),
+        ("DROP FUNCTION aside.fee(bigint)", "ERROR 2BP01\n"),
+        ("DROP INDEX visit_day", ""),
+        ("SELECT * FROM unreadable", "4\n"),
+    ];
+    let transcript = transcript.map(|(statement, answer)| (statement.to_owned(), answer.to_owned()));
+    replay(&cluster, 1, &transcript).await?;
+    cluster.finish().await
 }
 
 #[test]

@@ -1,10 +1,19 @@
 //! SQL statements on one server: access paths, DDL, key order, the plan cache, privileges and cancellation.
 
 mod access_paths;
+mod advisory_locks;
+mod catalogs;
 mod definitions;
+mod depth;
+mod foreign_keys;
 mod json_paths;
+mod memory;
 mod ordering;
 mod plan_cache;
 mod privileges;
 mod prompt_stop;
+mod roles;
+mod settings;
+mod statistics;
+mod switches;
 mod temporary_tables;

@@ -397,3 +397,62 @@ async fn a_statement_that_waits_for_a_change_of_its_table_is_planned_after_it() 
     }
     server.stop()
 }
+
+#[tokio::test]
+async fn a_literal_that_reads_the_clock_is_the_start_of_its_transaction() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let client = server.connect().await?;
+    client.batch_execute("CREATE TABLE seen (at timestamptz)").await?;
+    let named = client.prepare("SELECT $1::text::timestamptz = now()").await?;
+    for _ in 0..4 {
+        for sql in [
+            "SELECT timestamptz 'now' = now()",
+            "SELECT ('{NOW}'::timestamptz[])[1] = now()",
+            "SELECT 'now'::timetz = current_time",
+            "INSERT INTO seen VALUES ('now') RETURNING at = now()",
+        ] {
+            assert_eq!(ask(&client, sql).await, "t #1", "{sql}");
+            let rows = client.query_typed(sql, &[]).await?;
+            assert!(rows[0].get::<_, bool>(0), "{sql}");
+        }
+        assert!(client.query_one(&named, &[&"now"]).await?.get::<_, bool>(0));
+    }
+    assert_eq!(ask(&client, "SELECT count(DISTINCT at) FROM seen").await, "8 #1");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_literal_that_decides_more_than_a_value_is_not_lifted() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let client = server.connect().await?;
+    let setup = "CREATE TABLE t (a int, wait interval); INSERT INTO t VALUES (1, '3 hours')";
+    client.batch_execute(setup).await?;
+    for (hours, count) in [(0, 1), (0, 1), (0, 1), (5, 0)] {
+        let sql = format!("SELECT count(*) FROM t WHERE wait > interval '{hours}' hour");
+        assert_eq!(ask(&client, &sql).await, format!("{count} #1"));
+    }
+    for (key, rows) in [(2, "2 2"), (3, "2 2"), (4, "2 2"), (1, "2 ∅")] {
+        let sql = format!("SELECT a + 1 FROM t GROUP BY a, ROLLUP (a + {key}) ORDER BY a + 1");
+        assert_eq!(ask(&client, &sql).await, format!("{rows} #2"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_lifted_label_is_read_by_the_newest_catalog() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let (idle, busy) = (server.connect().await?, server.connect().await?);
+    let setup = "CREATE TYPE size AS ENUM ('s', 'm'); CREATE TABLE t (v size); INSERT INTO t VALUES ('s')";
+    idle.batch_execute(setup).await?;
+    let count = |label: &str| format!("SELECT count(*) FROM t WHERE v = '{label}'");
+    assert_eq!(ask(&idle, &count("s")).await, "1 #1");
+    busy.batch_execute("ALTER TYPE size RENAME VALUE 's' TO 'xs'").await?;
+    for _ in 0..3 {
+        assert_eq!(ask(&busy, &count("xs")).await, "1 #1");
+    }
+    assert!(ask(&idle, &count("s")).await.starts_with("22P02"));
+    Ok(())
+}

@@ -5,7 +5,7 @@ use tests::Server;
 use tests::interleaving::{Step, run};
 
 const SETUP: &str = r#"
-    CREATE TABLE t (id int PRIMARY KEY);
+    CREATE TABLE t (id int PRIMARY KEY) WITH (lock_granularity = column);
     INSERT INTO t VALUES (1);
     ALTER TABLE t ADD a int NOT NULL DEFAULT 10, ADD doc jsonb NOT NULL DEFAULT '{"x": 1, "y": 2}',
         ADD b int NOT NULL DEFAULT 20, ADD note text"#;

@@ -7,7 +7,8 @@ use tests::interleaving::{Step, run};
 use tokio_postgres::Client;
 
 const SETUP: &str = r#"
-    CREATE TABLE c (id int PRIMARY KEY, n int, m numeric(6,2), small smallint, doc jsonb, checked int CHECK (checked < 1000));
+    CREATE TABLE c (id int PRIMARY KEY, n int, m numeric(6,2), small smallint, doc jsonb, checked int CHECK (checked < 1000))
+        WITH (lock_granularity = column);
     INSERT INTO c VALUES (1, 10, 1.50, 32760, '{"hits": 5, "price": 1.5, "other": 1}', 1), (2, 0, 0, 0, '{"hits": 0}', 0);
 "#;
 

@@ -326,6 +326,8 @@ async fn a_serializable_scan_of_a_path_blocks_writers_of_that_path_only() -> Res
     let server = Server::start(&directory.path().join("data"))?;
     let watcher = server.connect().await?;
     watcher.batch_execute(SETUP).await?;
+    let by_column = "ALTER TABLE t SET (lock_granularity = column)";
+    watcher.batch_execute(by_column).await?;
     let steps = [
         (0, "BEGIN ISOLATION LEVEL SERIALIZABLE"),
         (0, "SELECT count(*) FROM t WHERE doc->>'a' = '10'"),

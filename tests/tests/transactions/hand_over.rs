@@ -91,7 +91,7 @@ async fn rows_tags_and_errors_wait_for_the_commit_they_rest_on() -> Result<()> {
     let Some(held) = Held::start()? else { return Ok(()) };
     let setup = held.server.connect().await?;
     setup
-        .batch_execute("CREATE TABLE t (id int PRIMARY KEY, value int, other int)")
+        .batch_execute("CREATE TABLE t (id int PRIMARY KEY, value int, other int) WITH (lock_granularity = column)")
         .await?;
     // One by one: of a commit over several shards some might still be on its way when it was answered.
     for id in 1..=6 {

@@ -72,7 +72,7 @@ async fn explain_locks_names_what_is_then_locked() -> Result<()> {
         ),
         (
             "UPDATE t SET n = 11 WHERE id = 1",
-            vec!["X t/1/n", "X t/t_n/10/1", "X t/t_n/11/1"],
+            vec!["X t/1/#data", "X t/t_n/10/1", "X t/t_n/11/1"],
         ),
         ("SELECT 1 FROM t WHERE id = 1 FOR NO KEY UPDATE", vec!["X t/1/#data"]),
         ("SELECT 1 FROM t WHERE id = 1 FOR KEY SHARE", vec!["S t/1/#key"]),

@@ -4,6 +4,7 @@ mod added_columns;
 mod additions;
 mod anomalies;
 mod foreign_keys;
+mod granularity;
 mod hand_over;
 mod lock_memory;
 mod lock_rules;

@@ -18,7 +18,7 @@ use super::overview::Overview;
 use super::records::{
     ClusterChange, ClusterRecord, NewSettings, NodeAddresses, NodeDescription, NodeRecord, Recorded, Settings,
 };
-use super::{founding, service, splitting};
+use super::{founding, postponed, service, splitting};
 use crate::node::NodeInner;
 use crate::remote::message::{Answer as RemoteAnswer, ShardAsk};
 use crate::routing::placement::{META, ShardId};
@@ -111,7 +111,7 @@ pub(super) async fn answer_as_leader(node: &Arc<NodeInner>, what: Ask) -> Result
         Ask::Register(description, wanted) => register(node, description, wanted).await.map(Answer::Registered),
         Ask::SetState(id, state) => set_state(node, id, state).await,
         Ask::Set(new) => set(node, new).await,
-        Ask::Overview => Ok(Answer::Overview(overview_here(node, true)?)),
+        Ask::Overview => Ok(Answer::Overview(postponed::to_wire(overview_here(node, true)?))),
         Ask::Split(shard) => splitting::begin(node, shard, false).await.map(|()| Answer::Done),
         Ask::FoundShards(set) => founding::begin(node, set).await,
         Ask::Relocate(shard, from, to) => relocate(node, shard, from, to).await,
@@ -193,7 +193,13 @@ async fn register(
         .nodes
         .values()
         .find(|record| record.description.uuid == description.uuid);
+    // A certificate binds a node to its id, also when it has lost its disk. It has itself evicted before it opens a replica (R2).
+    let wiped = wanted.and_then(|id| known.nodes.get(&id)).filter(|record| {
+        let address = &record.description.addresses.node;
+        record.state != NodeState::Decommissioned && !address.is_empty() && *address == description.addresses.node
+    });
     let id = match same {
+        None if let Some(wiped) = wiped => wiped.id,
         Some(same) if same.state == NodeState::Decommissioned => {
             return Err(TxnError::Limit(format!(
                 "node {} was decommissioned: it can join again with an empty data directory",
@@ -273,6 +279,8 @@ async fn set_state(node: &Arc<NodeInner>, id: NodeId, state: NodeState) -> Resul
         .values()
         .any(|other| other.id != id && other.state == NodeState::Active);
     match (before.state, state) {
+        // A node that was replaced at its address is decommissioned without being asked to.
+        (NodeState::Decommissioned, NodeState::Leaving) => return Ok(Answer::Done),
         (NodeState::Decommissioned, _) => {
             return Ok(Answer::Refused(format!("node {id} is decommissioned for ever")));
         }
@@ -372,8 +380,9 @@ fn overview_here(node: &Arc<NodeInner>, is_complete: bool) -> Result<Overview, T
     let (cluster, _) = node.cluster.view(node, &known);
     let shards = known.shards(&node.placement);
     let told = (node.cluster.reports(), node.cluster.hearsay());
-    let overview = Overview::of((own, is_complete), (&known, &shards), &cluster, (&told.0, &told.1));
-    Ok(overview)
+    let mut overview = Overview::of((own, is_complete), (&known, &shards), &cluster, (&told.0, &told.1));
+    node.cluster.postponed.describe(&mut overview);
+    Ok(node.with_versions(overview))
 }
 
 fn done(answer: Answer) -> Result<(), TxnError> {
@@ -418,7 +427,7 @@ impl NodeInner {
 
     async fn overview(self: &Arc<Self>) -> Result<Overview, TxnError> {
         match ask_meta(self, Ask::Overview).await {
-            Ok(Answer::Overview(overview)) => Ok(overview),
+            Ok(Answer::Overview(overview)) => Ok(self.with_versions(postponed::from_wire(overview))),
             // Nobody leads, or not here: this node's own view is better than none.
             Ok(_) | Err(_) => overview_here(self, false),
         }

@@ -20,6 +20,7 @@ use tokio::time::MissedTickBehavior;
 use super::api::{Readiness, recorded};
 use super::manager::ClusterState;
 use super::records::NodeAddresses;
+use super::upgrade::NodeVersions;
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::replica::from_consensus;
@@ -42,6 +43,9 @@ pub(crate) struct Said {
     pub(crate) bytes: u64,
     /// Whether it could serve linearizable reads.
     pub(crate) is_ready: bool,
+    /// Since protocol 14.
+    #[serde(default)]
+    pub(crate) versions: NodeVersions,
 }
 
 /// What is known of a node by hearsay.
@@ -72,6 +76,7 @@ impl Said {
             leader_count: leaders.iter().filter(|shard| shard.has_lease()).count() as u64,
             bytes: replicas.iter().map(|replica| replica.group.family().size_bytes()).sum(),
             is_ready,
+            versions: NodeVersions::of(node.groups.version()),
         }
     }
 

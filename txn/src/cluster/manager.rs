@@ -14,9 +14,11 @@ use tokio::time::Instant;
 use super::founding;
 use super::hearsay;
 use super::message::{Answer, Ask, GroupChange, Report, SERVICE};
+use super::postponed::Postponed;
 use super::records::{ClusterChange, MoveRecord, NodeDescription, NodeRecord, Recorded};
 use super::service::{self, ClusterService};
 use super::splitting::{self, ShardView};
+use super::transfer;
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::replica::command::{Body, Timestamp, decode, encode};
@@ -33,6 +35,8 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A node that has not answered for so long is down.
 const DOWN_AFTER: Duration = Duration::from_secs(3);
+/// For how long after it joined a node counts as the replacement of a dead one. Older nodes may merely have swapped addresses.
+const NEW_NODE_MS: u64 = 60_000;
 
 /// What a node knows of the cluster beside the records.
 #[derive(Default)]
@@ -51,6 +55,8 @@ pub(crate) struct ClusterState {
     pub(super) gossip: OnceLock<Gossip>,
     /// No live node reads below this, as the leader of the meta group has said; 0 before it has.
     pub(crate) safe_point: AtomicU64,
+    /// Changes that wait for transactions; of use on the meta group's leader.
+    pub(super) postponed: Postponed,
     /// Something changed: do not wait for the next round.
     pub(super) wake: tokio::sync::Notify,
 }
@@ -108,13 +114,14 @@ async fn round(node: &Arc<NodeInner>) -> Result<bool, TxnError> {
     let Some(meta) = node.local_leader(META).filter(|meta| meta.group.is_lease_open()) else {
         // Who leads next hears for himself; what was heard here will be old.
         *node.cluster.heard.lock() = Heard::default();
+        node.cluster.postponed.clear();
         return Ok(false);
     };
     let recorded = Recorded::read(&meta.view())?;
     if recorded.nodes.len() < 2 {
         node.cluster.hear(node.groups.node(), service::report(node));
         let is_founding = founding::round(node, &recorded, None).await?;
-        return Ok(splitting::round(node, &recorded).await? || is_founding);
+        return Ok(splitting::round(node, &recorded).await?.is_busy || is_founding);
     }
     let all_answered = gather(node, &recorded).await;
     let (cluster, is_known) = node.cluster.view(node, &recorded);
@@ -123,14 +130,42 @@ async fn round(node: &Arc<NodeInner>) -> Result<bool, TxnError> {
         return Ok(true);
     }
     node.cluster.tell_of_dead(&cluster);
+    if let Some(id) = replaced(&cluster, &recorded, clock_ms()) {
+        tracing::warn!(
+            node = id,
+            "a new node has taken the address of a dead one, which is decommissioned"
+        );
+        write(node, &cluster, &recorded, &Step::SetState(id, NodeState::Leaving)).await?;
+        return Ok(true);
+    }
     let is_founding = founding::round(node, &recorded, Some(&cluster)).await?;
-    let is_busy = splitting::round(node, &recorded).await? || is_founding;
+    let splits = splitting::round(node, &recorded).await?;
+    let is_busy = splits.is_busy || is_founding;
     let steps = plan(&cluster);
     if steps.is_empty() {
         return Ok(is_busy || !recorded.moves.is_empty());
     }
-    carry_out(node, &cluster, &recorded, steps).await;
+    let deposing = carry_out(node, &cluster, &recorded, steps).await;
+    // Transactions wait for the new shard map, which the next round records. A drain would delay it, and wait for them.
+    if !splits.is_switching {
+        transfer::order_in_turn(node, deposing).await;
+    }
     Ok(true)
+}
+
+/// A node that is down and at whose address a new node has just joined: the same machine with an empty disk.
+fn replaced(cluster: &Cluster, recorded: &Recorded, now_ms: u64) -> Option<NodeId> {
+    let is_down = |record: &NodeRecord| cluster.nodes.get(&record.id).is_some_and(|view| view.down_ms.is_some());
+    let replaces = |new: &NodeRecord, old: &NodeRecord| {
+        let address = &new.description.addresses.node;
+        let is_new = new.registered_ms > old.registered_ms && now_ms.saturating_sub(new.registered_ms) < NEW_NODE_MS;
+        is_new && !is_down(new) && !address.is_empty() && *address == old.description.addresses.node
+    };
+    let is_replaced = |old: &&NodeRecord| {
+        let is_leaving = matches!(old.state, NodeState::Leaving | NodeState::Decommissioned);
+        !is_leaving && is_down(old) && recorded.nodes.values().any(|new| replaces(new, old))
+    };
+    recorded.nodes.values().find(is_replaced).map(|old| old.id)
 }
 
 /// Asks all nodes how they are. Whether all of them answered.
@@ -194,6 +229,7 @@ impl ClusterState {
         let mut cluster = Cluster {
             limits,
             wanted: recorded.wanted.clone(),
+            postponed: self.postponed.groups(),
             moves: recorded
                 .moves
                 .iter()
@@ -353,7 +389,13 @@ fn tell(change: &ClusterChange) {
     }
 }
 
-async fn carry_out(node: &Arc<NodeInner>, cluster: &Cluster, recorded: &Recorded, steps: Vec<Step>) {
+/// Carries out steps. Returns those that depose a leader instead, with that leader and its order.
+async fn carry_out(
+    node: &Arc<NodeInner>,
+    cluster: &Cluster,
+    recorded: &Recorded,
+    steps: Vec<Step>,
+) -> Vec<(Step, NodeId, Ask)> {
     let mut orders = Vec::new();
     for step in steps {
         tracing::debug!(%step, "the reconciler");
@@ -362,11 +404,13 @@ async fn carry_out(node: &Arc<NodeInner>, cluster: &Cluster, recorded: &Recorded
             None => {
                 if let Err(error) = write(node, cluster, recorded, &step).await {
                     tracing::warn!(%step, %error, "a step of the reconciler is not recorded; it is planned again");
-                    return;
+                    return Vec::new();
                 }
             }
         }
     }
+    let deposes = |(_, target, order): &(Step, NodeId, Ask)| matches!(order, Ask::Change { change, .. } if change.deposes(*target));
+    let (deposing, orders): (Vec<_>, Vec<_>) = orders.into_iter().partition(deposes);
     let carried = orders.into_iter().map(|(step, target, order)| async move {
         let answer = tokio::time::timeout(STEP_TIMEOUT, ask(node, target, order)).await;
         match answer {
@@ -377,6 +421,7 @@ async fn carry_out(node: &Arc<NodeInner>, cluster: &Cluster, recorded: &Recorded
         }
     });
     join_all(carried).await;
+    deposing
 }
 
 /// Who is told to carry out a step, and how; `None` if it is one that is only recorded.

@@ -59,7 +59,7 @@ pub(crate) enum Divide {
     Copy,
     /// The halves take over.
     Cut {
-        /// Whether that has time: then transactions may hold locks as long as they like.
+        /// Whether that has time: then new transactions are delayed for less long.
         is_patient: bool,
     },
 }
@@ -129,4 +129,18 @@ pub(crate) struct ReplicaReport {
     pub(crate) stage: Stage,
     /// Of the shard to its halves, while they are made.
     pub(crate) divided: Option<Copied>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_messages() {
+        golden::Layouts::default()
+            .of::<Ask>()
+            .of::<Answer>()
+            .of::<super::super::Said>()
+            .check("src/golden_bytes/messages/cluster.txt");
+    }
 }

@@ -21,6 +21,7 @@
 //!      made for.
 
 mod api;
+mod applied;
 mod farewell;
 mod founding;
 mod hearsay;
@@ -28,13 +29,20 @@ pub mod join;
 mod manager;
 mod message;
 mod overview;
+mod postponed;
 pub(crate) mod records;
+pub mod recover;
+mod repair;
 mod service;
 pub(crate) mod splitting;
+mod transfer;
+mod upgrade;
 
 pub use api::{NodeOrder, Readiness, Registered};
 pub use overview::{MoveStatus, NodeStatus, Overview, ReplicaStatus, ShardStatus};
 pub use records::{NewSettings, NodeAddresses, NodeDescription, NodeRecord, Settings};
+pub use repair::{RepairStatus, Repairs};
+pub use upgrade::NodeVersions;
 
 pub(crate) use hearsay::Hearsay;
 #[cfg(test)]

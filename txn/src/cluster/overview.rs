@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::hearsay::Hearsay;
 use super::message::{ReplicaReport, Report, Stage};
 use super::records::{NodeAddresses, Recorded, Settings, ShardsRecord};
+use super::upgrade::NodeVersions;
 use crate::routing::placement::{NOWHERE, ShardId};
 
 /// The cluster as its meta group's leader sees it; from a node that cannot reach it, what that node knows by itself and by hearsay.
@@ -64,6 +65,17 @@ pub struct NodeStatus {
     pub leader_count: u64,
     /// Bytes of its replicas, roughly.
     pub bytes: u64,
+    /// Its protocols and cluster version, if the node that was asked has heard of it.
+    #[serde(skip_deserializing, serialize_with = "in_json_only")]
+    pub versions: Option<NodeVersions>,
+}
+
+/// Keeps a field out of the message between nodes, whose layout is fixed: postcard writes a unit as no bytes.
+fn in_json_only<S: serde::Serializer>(value: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
+    match serializer.is_human_readable() {
+        true => value.serialize(serializer),
+        false => serializer.serialize_unit(),
+    }
 }
 
 /// A group.
@@ -93,6 +105,10 @@ pub struct ShardStatus {
     pub replicas: Option<u32>,
     /// Whether that number is the one of the cluster's settings, or that of the databases in it.
     pub is_shared: bool,
+    /// The transactions that a split or a change of leader waits for. Must be `None` in messages between nodes, which have no
+    /// such field (`postponed::to_wire`).
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub waiting_for: Option<String>,
 }
 
 /// A replica.
@@ -284,6 +300,7 @@ fn node(
         replica_count,
         leader_count,
         bytes,
+        versions: None,
     }
 }
 
@@ -325,6 +342,7 @@ fn shard(
         split_into: Vec::new(),
         replicas: (id != GroupId::META).then_some(group.replicas.unwrap_or(cluster.limits.replicas) as u32),
         is_shared: group.replicas.is_none(),
+        waiting_for: None,
     }
 }
 

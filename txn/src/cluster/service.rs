@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use consensus::{Group, GroupId, NodeId, Role, Service, TransportError};
+use consensus::{ConsensusError, Group, GroupId, NodeId, Role, Service, TransportError};
 
-use super::api;
 use super::message::{Answer, Ask, Divide, GroupChange, ReplicaReport, Report, Stage};
+use super::{api, postponed, transfer};
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::replica::births;
 use crate::replica::command::{decode, encode};
 use crate::replica::from_consensus;
+use crate::replica::shard::backoff::Urgency;
 use crate::replica::{Replica, Replicas};
 use crate::routing::placement::ShardId;
 use crate::routing::shard_map::{Founding, Split};
@@ -151,12 +152,12 @@ async fn divide(node: &Arc<NodeInner>, split: Split, step: Divide) -> Result<Ans
     // A task of its own: whoever asked may give up, and a cut must not stop half way.
     let divided = tokio::spawn(async move {
         match step {
-            Divide::Copy => shard.copy_halves(&node, &split).await,
-            Divide::Cut { is_patient } => shard.cut(&node, &split, is_patient).await,
+            Divide::Copy => Ok(shard.copy_halves(&node, &split).await?),
+            Divide::Cut { is_patient: true } => shard.cut(&node, &split, Urgency::Low).await,
+            Divide::Cut { is_patient: false } => shard.cut(&node, &split, Urgency::High).await,
         }
     });
-    divided.await.map_err(|_| TxnError::Unavailable)??;
-    Ok(Answer::Done)
+    postponed::answer(divided.await.map_err(|_| TxnError::Unavailable)?)
 }
 
 async fn close(node: &Arc<NodeInner>, group: GroupId, membership_index: u64) -> Result<Answer, TxnError> {
@@ -195,7 +196,7 @@ fn led(node: &NodeInner, group: GroupId) -> Result<Result<Arc<Group>, Option<Nod
 }
 
 async fn change_group(
-    node: &NodeInner,
+    node: &Arc<NodeInner>,
     id: GroupId,
     membership_index: u64,
     change: GroupChange,
@@ -204,26 +205,40 @@ async fn change_group(
         Ok(group) => group,
         Err(leader) => return Ok(Answer::NotLeader(leader)),
     };
-    let known = group.membership();
-    if known.index != membership_index || !known.is_committed {
-        // N3: planned for other members than those of now.
-        return Ok(Answer::Refused(
-            "the members of the group have changed meanwhile".into(),
-        ));
-    }
+    check_membership(&group, membership_index)?;
     tracing::debug!(shard = id.0, ?change, "the reconciler changes the group");
-    match change {
-        GroupChange::AddLearner(learner) => group.admit_learner(learner).await.map_err(from_consensus)?,
-        GroupChange::RemoveLearners(learners) => group.remove_learners(learners).await.map_err(from_consensus)?,
-        // A node that is no voter of the meta group any more still needs the registry.
-        GroupChange::ChangeVoters(voters) if id == GroupId::META => {
-            group.change_voters_keeping(voters).await.map_err(from_consensus)?
+    if change.deposes(node.groups.node()) {
+        let number = shard_id(id)?;
+        if let Some(shard) = node.local_leader(number) {
+            return transfer::step_down(node, shard, membership_index, change).await;
         }
-        GroupChange::ChangeVoters(voters) => group.change_voters(voters).await.map_err(from_consensus)?,
-        GroupChange::TransferLeader(to) => group
-            .transfer_leader(to, TRANSFER_TIMEOUT)
-            .await
-            .map_err(from_consensus)?,
+        // It is about to serve transactions, unless it cannot: then it has none to wait for.
+        if !node.replicas.get(number).is_some_and(|replica| replica.cannot_lead()) {
+            return Ok(Answer::NotLeader(None));
+        }
     }
+    apply_change(&group, change).await.map_err(from_consensus)?;
     Ok(Answer::Done)
+}
+
+/// Refuses an order that was planned for other members than those of now (N3).
+pub(super) fn check_membership(group: &Group, membership_index: u64) -> Result<(), TxnError> {
+    let known = group.membership();
+    match known.index == membership_index && known.is_committed {
+        true => Ok(()),
+        false => Err(TxnError::Limit(
+            "the members of the group have changed meanwhile".into(),
+        )),
+    }
+}
+
+pub(super) async fn apply_change(group: &Group, change: GroupChange) -> Result<(), ConsensusError> {
+    match change {
+        GroupChange::AddLearner(learner) => group.admit_learner(learner).await,
+        GroupChange::RemoveLearners(learners) => group.remove_learners(learners).await,
+        // A node that is no voter of the meta group any more still needs the registry.
+        GroupChange::ChangeVoters(voters) if group.id() == GroupId::META => group.change_voters_keeping(voters).await,
+        GroupChange::ChangeVoters(voters) => group.change_voters(voters).await,
+        GroupChange::TransferLeader(to) => group.transfer_leader(to, TRANSFER_TIMEOUT).await,
+    }
 }

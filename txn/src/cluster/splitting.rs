@@ -12,10 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::{GroupId, NodeId};
+use tokio::time::Instant;
 
 use super::manager::{STEP_TIMEOUT, ask, record};
 use super::message::{Answer, Ask, Divide, Report, Stage};
 use super::records::{ClusterChange, Recorded};
+use super::transfer::DRAIN_BUDGET;
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::routing::placement::{META, ShardId};
@@ -82,7 +84,7 @@ pub(super) fn views<'a>(reports: impl Iterator<Item = (NodeId, &'a Report)>) -> 
     views
 }
 
-/// What comes next. Shards of more than `split_above` bytes are split, and those of more than `bytes_max` whoever uses them.
+/// What comes next. Shards of more than `split_above` bytes are split, and those of more than `bytes_max` urgently.
 /// `may_split` tells of shards that nothing else is done with.
 pub(super) fn plan(
     map: &ShardMap,
@@ -136,15 +138,24 @@ pub(super) fn plan(
     steps
 }
 
-/// One round. Whether the next one should come soon.
-pub(super) async fn round(node: &Arc<NodeInner>, recorded: &Recorded) -> Result<bool, TxnError> {
+/// How splits stand after a round.
+pub(super) struct Progress {
+    /// The next round should come soon.
+    pub(super) is_busy: bool,
+    /// A shard is cut, and its halves are not in the map yet.
+    pub(super) is_switching: bool,
+}
+
+/// One round.
+pub(super) async fn round(node: &Arc<NodeInner>, recorded: &Recorded) -> Result<Progress, TxnError> {
     let shards = recorded.shards(&node.placement);
     let views = node.cluster.shard_views();
     let is_moving = |shard: ShardId| recorded.moves.contains_key(&GroupId(u64::from(shard)));
     let nodes: BTreeSet<NodeId> = views.values().flat_map(|view| view.nodes.iter().copied()).collect();
     let limits = (shards.split_above(nodes.len()), shards.bytes_max);
     let steps = plan(&shards.map, limits, &views, |shard| !is_moving(shard));
-    let mut is_held_up = false;
+    let (mut is_held_up, began) = (false, Instant::now());
+    let mut is_switching = steps.iter().any(|step| matches!(step, Step::Await | Step::Finish(_)));
     for step in steps {
         match step {
             Step::Begin { shard, is_patient } => {
@@ -153,6 +164,8 @@ pub(super) async fn round(node: &Arc<NodeInner>, recorded: &Recorded) -> Result<
                     tracing::warn!(shard, %error, "a shard that is too large is not split");
                 }
             }
+            // A drain would delay the new map, and wait for transactions that wait for that map.
+            Step::Order(_, _, Divide::Cut { .. }) if is_switching || began.elapsed() >= DRAIN_BUDGET => {}
             Step::Order(target, split, divide) => {
                 let point = match divide {
                     Divide::Copy => "split: copy",
@@ -160,13 +173,19 @@ pub(super) async fn round(node: &Arc<NodeInner>, recorded: &Recorded) -> Result<
                 };
                 node.crash_point(point).await;
                 let order = ask(node, target, Ask::Divide(split, divide));
-                match tokio::time::timeout(STEP_TIMEOUT, order).await {
+                let answer = tokio::time::timeout(STEP_TIMEOUT, order)
+                    .await
+                    .ok()
+                    .and_then(Result::ok);
+                let (group, is_cut) = (GroupId(u64::from(split.shard)), divide != Divide::Copy);
+                let is_postponed = is_cut && node.cluster.postponed.note(group, "a split", answer.as_ref());
+                if matches!(answer, Some(Answer::Done)) {
+                    is_switching |= is_cut;
                     // The next step need not wait for the next round.
-                    Ok(Ok(Answer::Done)) => node.cluster.wake.notify_one(),
-                    other => {
-                        tracing::debug!(?split, ?divide, answer = ?other, "a step of a split is to be done again");
-                        is_held_up = true;
-                    }
+                    node.cluster.wake.notify_one();
+                } else if !is_postponed {
+                    tracing::debug!(?split, ?divide, ?answer, "a step of a split is to be done again");
+                    is_held_up = true;
                 }
             }
             Step::Finish(shard) => {
@@ -184,10 +203,13 @@ pub(super) async fn round(node: &Arc<NodeInner>, recorded: &Recorded) -> Result<
             }
         }
     }
-    Ok(!is_held_up && node.placement.map().in_progress().next().is_some())
+    Ok(Progress {
+        is_busy: !is_held_up && node.placement.map().in_progress().next().is_some(),
+        is_switching,
+    })
 }
 
-/// Begins to split a shard, on the leader of the meta group; if that is patient, transactions may use it as long as they like.
+/// Begins to split a shard, on the leader of the meta group; if that is patient, it delays transactions for less long.
 ///
 /// # Errors
 /// [`TxnError::Limit`] with the reason if it cannot be split.
@@ -281,7 +303,7 @@ mod tests {
         let split = map.begin(2, 0).unwrap();
         let next = |views: &BTreeMap<ShardId, ShardView>| plan(&map, (100, 200), views, |_| true);
         assert_eq!(next(&views), [Step::Order(1, split, Divide::Copy)]);
-        // It has to be split by now, whoever uses it.
+        // It is urgent by now.
         let (stage, is_copied) = (Stage::Copied, true);
         views.insert(
             2,

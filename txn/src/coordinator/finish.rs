@@ -46,11 +46,16 @@ pub(crate) async fn commit(inner: &Arc<Inner>) -> Result<Timestamp, TxnError> {
         }
     };
     let ending = Ending(inner.clone());
+    let has_writes = writes.is_some();
     let gathered = match writes {
         Some((buffer, chains)) => staging::gather(inner, buffer, chains).await,
         None => Ok(Gathered::default()),
     };
-    let committed = run(inner, gathered?, ending).await;
+    let gathered = gathered?;
+    if has_writes {
+        inner.node.follow_clock().await;
+    }
+    let committed = run(inner, gathered, ending).await;
     if committed.is_ok() {
         let news = std::mem::take(&mut inner.state.lock().news);
         if !news.is_empty() {
@@ -109,9 +114,6 @@ fn take_writes(inner: &Inner) -> Result<Option<(Buffer, Chains)>, TxnError> {
     if inner.options.read_only {
         return Err(TxnError::Limit("a read-only transaction has writes".into()));
     }
-    if inner.node.is_disk_full() {
-        return Err(TxnError::DiskFull);
-    }
     state.phase = Phase::Committing;
     Ok(Some((
         std::mem::take(&mut state.buffer),
@@ -124,6 +126,7 @@ type Chains = HashMap<(TableId, Key), Chain>;
 
 async fn run(inner: &Arc<Inner>, gathered: Gathered, ending: Ending) -> Result<Timestamp, TxnError> {
     let Gathered { mut parts, mut guard } = gathered;
+    inner.node.check_space_to_commit(&parts)?;
     let (shards, has_locked) = {
         let state = inner.state.lock();
         let has_locked = state.grant_count > 0 || inner.options.isolation == Isolation::Serializable;
@@ -291,6 +294,9 @@ async fn two_phases(
     if let Some(guard) = &mut guard {
         guard.take_over();
     }
+    // A leader whose lease has just lapsed would vote no.
+    let leaders: Vec<ShardRef> = shards.iter().map(|used| node.leader(used.shard)).collect();
+    futures::future::join_all(leaders.iter().map(ShardRef::await_lease)).await;
     // Between nodes messages are lost, and leaders change. One that was elsewhere may be here when its answer is missed.
     let mut may_be_lost = may_miss_answers(&node, &shards, &written);
     let (mut pause, mut retry) = (REMIND, RETRY);

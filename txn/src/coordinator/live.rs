@@ -76,6 +76,11 @@ impl Live {
         self.map(id).lock().get(&id).and_then(Weak::upgrade)
     }
 
+    /// Whether a transaction is running.
+    pub(crate) fn contains(&self, id: TransactionId) -> bool {
+        self.map(id).lock().contains_key(&id)
+    }
+
     /// All running transactions.
     pub(crate) fn all(&self) -> Vec<Arc<Inner>> {
         self.maps

@@ -14,11 +14,10 @@ use tokio::time::Instant;
 
 use crate::coordinator::reading::{self, LockedRead};
 use crate::coordinator::rehearsal;
-use crate::coordinator::state::{Phase, ShardUse};
+use crate::coordinator::state::Phase;
 use crate::coordinator::transaction::Inner;
 use crate::node::paths;
-use crate::remote::{Locked, RemoteShard, ShardRef};
-use crate::replica::command::Epoch;
+use crate::remote::{Locked, RemoteShard};
 use crate::replica::shard::Shard;
 use crate::replica::shard::lock::Batch;
 use crate::replica::shard::read::{Newest, Question};
@@ -103,6 +102,7 @@ async fn take(
 ) -> Result<Option<Granted>, TxnError> {
     paths::register_before_lock(inner, &requests).await?;
     let _one_at_a_time = inner.locking.lock().await;
+    let adds = requests.iter().any(|request| request.mode == Mode::Add);
     let mut groups = by_shard(inner, requests);
     if rehearsal::note(inner, &groups) {
         return Ok(Some(Granted {
@@ -114,6 +114,7 @@ async fn take(
     let (step, is_first, planned) = {
         let mut state = inner.usable()?;
         state.clock += 1;
+        state.has_asked_to_add |= adds;
         let planned = state.writes_as_planned.then(|| state.planned.clone());
         (state.clock, state.shards.is_empty(), planned)
     };
@@ -123,22 +124,29 @@ async fn take(
     };
     let has_written = |table: TableId, key: &Key| inner.state.lock().buffer.has_row(table, key);
     let (mut asked, mut newest) = (Asked::new(), None);
+    // A shard is asked once under each number (`remote::orders`), and after a split it may have to be asked again.
+    let mut order = step;
     // From behind.
     groups.reverse();
     while let Some((id, requests)) = groups.pop() {
         asked.push(id);
         let batch = Batch {
             requests: &requests,
-            step,
+            step: order,
             wait,
             is_first: is_first && asked.len() == 1,
             deadline,
             has_written: &has_written,
             planned: planned.as_deref().unwrap_or_default(),
         };
-        let granted = match inner.node.leader(id) {
-            ShardRef::Local(shard) => lock_here(inner, &shard, batch).await,
-            ShardRef::Remote(shard) => {
+        let here = match inner.node.local_leader(id) {
+            Some(shard) => lock_here(inner, &shard, batch).await.transpose(),
+            None => None,
+        };
+        let granted = match here {
+            Some(granted) => granted,
+            None => {
+                let shard = RemoteShard::new(&inner.node, id);
                 let is_there = |question: &Question<'_>| inner.node.placement.row(question.table, question.key) == id;
                 let locked = lock_elsewhere(inner, &shard, batch, then.filter(is_there));
                 locked.boxed().await.map(|(granted, read)| {
@@ -149,12 +157,13 @@ async fn take(
         };
         let granted = match granted {
             Err(TxnError::Moved { shard }) => match inner.owners_after(shard).await {
-                Ok(owners) if !owners.iter().any(|owner| asked.contains(owner)) => {
+                Ok(owners) => {
                     redistribute(inner, requests, &owners, &mut groups);
+                    let mut state = inner.state.lock();
+                    state.clock += 1;
+                    order = state.clock;
                     continue;
                 }
-                // Part of the batch was sorted by the new map: a shard is asked once for each (`remote::orders`).
-                Ok(_) => Err(TxnError::Moved { shard }),
                 Err(error) => Err(error),
             },
             granted => granted,
@@ -172,19 +181,37 @@ async fn take(
     }))
 }
 
-/// Takes a batch of locks of a shard this node leads.
-async fn lock_here(inner: &Inner, shard: &Shard, batch: Batch<'_>) -> Result<bool, TxnError> {
-    let (epoch, is_used) = use_shard(inner, shard)?;
-    let (granted, seen) = shard.lock(inner.asker(), epoch, batch).await;
-    let mut state = inner.state.lock();
-    state.note_dependency(shard.id, epoch, seen);
-    match granted {
-        Err(TxnError::Moved { .. }) if is_used => Err(TxnError::locks_lost()),
-        Err(TxnError::Moved { .. }) => {
-            state.forget_shard(shard.id);
+/// Takes a batch of locks of a shard this node leads. `None` if the next leader is to be asked.
+async fn lock_here(inner: &Inner, shard: &Shard, batch: Batch<'_>) -> Result<Option<bool>, TxnError> {
+    let held = inner.usable()?.shard_use(shard.id).map(|used| used.epoch);
+    let mark = shard.transfer_mark();
+    let granted = match shard.enter(inner.asker(), batch.is_first, batch.deadline).await {
+        // Locks of an older epoch are lost (PROTOCOL.md L9).
+        Ok(epoch) if held.is_some_and(|held| held != epoch) => {
+            inner.interrupt.doom(TxnError::locks_lost());
+            return Err(TxnError::locks_lost());
+        }
+        Ok(epoch) => {
+            inner.usable()?.use_shard(shard.id, epoch);
+            let (granted, seen) = shard.lock(inner.asker(), epoch, batch).await;
+            inner.state.lock().note_dependency(shard.id, epoch, seen);
             granted
         }
-        granted => granted,
+        Err(error) => Err(error),
+    };
+    match granted {
+        Err(TxnError::Moved { .. }) if held.is_some() => Err(TxnError::locks_lost()),
+        Err(error @ TxnError::Moved { .. }) => {
+            inner.state.lock().forget_shard(shard.id);
+            Err(error)
+        }
+        Err(error) if held.is_none() && shard.is_superseded(mark, &error) => {
+            let mut state = inner.state.lock();
+            state.forget_shard(shard.id);
+            state.note_asked(shard.id);
+            Ok(None)
+        }
+        granted => granted.map(Some),
     }
 }
 
@@ -200,8 +227,8 @@ async fn lock_elsewhere(
         let mut state = inner.usable()?;
         let epoch = state.shard_use(id).map(|used| used.epoch);
         // Whatever becomes of the answer, the locks are given back in the end.
-        if epoch.is_none() && !state.asked.contains(&id) {
-            state.asked.push(id);
+        if epoch.is_none() {
+            state.note_asked(id);
         }
         epoch
     };
@@ -212,17 +239,9 @@ async fn lock_elsewhere(
         newest,
     } = shard.lock(inner.asker(), epoch, batch, then).await?;
     let mut state = inner.usable()?;
-    if epoch.is_none() && granted == Ok(true) {
-        match state.shard_use(id) {
-            // What it has seen there was of an earlier leadership.
-            Some(used) if used.epoch != granted_in => return Err(TxnError::locks_lost()),
-            Some(_) => {}
-            None => state.shards.push(ShardUse {
-                shard: id,
-                epoch: granted_in,
-                dependency: 0,
-            }),
-        }
+    if epoch.is_none() && granted == Ok(true) && state.use_shard(id, granted_in).epoch != granted_in {
+        // What it has seen there was of an earlier leadership.
+        return Err(TxnError::locks_lost());
     }
     state.note_dependency(id, granted_in, seen);
     match granted {
@@ -247,30 +266,6 @@ fn redistribute(inner: &Inner, requests: Vec<LockRequest>, owners: &[ShardId], g
         }
     }
     weak.into_iter().for_each(|request| push(groups, used, request));
-}
-
-/// Notes that locks are held on a shard, of its current epoch; those of an older one are lost (PROTOCOL.md L9). Whether it was noted
-/// before.
-fn use_shard(inner: &Inner, shard: &Shard) -> Result<(Epoch, bool), TxnError> {
-    let id = shard.id;
-    let epoch = shard.core().epoch;
-    let mut state = inner.usable()?;
-    match state.shard_use(id) {
-        Some(used) if used.epoch != epoch => {
-            drop(state);
-            inner.interrupt.doom(TxnError::locks_lost());
-            Err(TxnError::locks_lost())
-        }
-        Some(_) => Ok((epoch, true)),
-        None => {
-            state.shards.push(ShardUse {
-                shard: id,
-                epoch,
-                dependency: 0,
-            });
-            Ok((epoch, false))
-        }
-    }
 }
 
 /// Sorts requests by shard.

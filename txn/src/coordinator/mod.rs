@@ -2,12 +2,14 @@
 
 pub(crate) mod additions;
 pub(crate) mod buffer;
+mod export;
 pub(crate) mod finish;
 pub(crate) mod interrupt;
 pub(crate) mod laps;
 pub(crate) mod live;
 pub(crate) mod locking;
 pub(crate) mod past;
+mod pin;
 pub(crate) mod reading;
 pub(crate) mod rehearsal;
 pub(crate) mod scan;

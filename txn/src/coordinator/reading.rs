@@ -7,8 +7,10 @@ use storage::version::CHAIN_DELTAS_MIN;
 use storage::{Path, PathOp, Row};
 
 use crate::coordinator::buffer::Overlay;
+use crate::coordinator::pin::pin;
 use crate::coordinator::state::ShardUse;
 use crate::coordinator::transaction::Inner;
+use crate::replica::command::Epoch;
 use crate::replica::shard::read::{Look, Newest, Question};
 use crate::routing::placement::ShardId;
 use crate::timestamp::closed::Reader;
@@ -65,9 +67,12 @@ pub(crate) async fn get(
         epoch: None,
         since: None,
     };
-    let (id, newest) = newest(inner, question).await?;
-    note(inner, id, &newest)?;
-    Ok(newest.state.row)
+    loop {
+        let (id, newest) = newest(inner, question).await?;
+        if depend(inner, id, newest.epoch, newest.dependency).await? {
+            return Ok(newest.state.row);
+        }
+    }
 }
 
 /// The newest state of a row that is not read under a lock, and its shard.
@@ -87,6 +92,20 @@ fn note(inner: &Inner, shard: ShardId, newest: &Newest) -> Result<(), TxnError> 
         inner.usable()?.note_dependency(shard, newest.epoch, newest.dependency);
     }
     Ok(())
+}
+
+/// As [`note`], for a shard where the transaction may hold no lock. `false` if the epoch has ended before the shard could be
+/// pinned: nobody can tell any more what became of the proposal, so the read is to be repeated.
+async fn depend(inner: &Inner, shard: ShardId, epoch: Epoch, sequence: u64) -> Result<bool, TxnError> {
+    if sequence == 0 {
+        return Ok(true);
+    }
+    let is_used = inner.usable()?.shard_use(shard).is_some();
+    if !is_used && pin(inner, shard).await?.is_none_or(|used| used.epoch != epoch) {
+        return Ok(false);
+    }
+    inner.usable()?.note_dependency(shard, epoch, sequence);
+    Ok(true)
 }
 
 /// A row that is read under its lock.
@@ -212,11 +231,13 @@ pub(crate) async fn read_newest(
     look: Look<'_>,
     parts: Option<&Parts>,
 ) -> Result<Option<Row>, TxnError> {
-    let (row, newest) = look_newest(inner, table, key, look, parts).await?;
-    if let Some((id, newest)) = newest {
-        note(inner, id, &newest)?;
+    loop {
+        let (row, newest) = look_newest(inner, table, key, look, parts).await?;
+        let Some((id, newest)) = newest else { return Ok(row) };
+        if depend(inner, id, newest.epoch, newest.dependency).await? {
+            return Ok(row);
+        }
     }
-    Ok(row)
 }
 
 /// As [`read_newest`], but leaves it to the caller to note what the answer rests on: what a shard said, if one was asked.
@@ -277,8 +298,10 @@ pub(crate) async fn read_index_locked(
                 continue;
             }
             let (found, (epoch, dependency)) = found?;
-            rows.extend(found);
-            inner.usable()?.note_dependency(id, epoch, dependency);
+            match depend(inner, id, epoch, dependency).await? {
+                true => rows.extend(found),
+                false => shards.push(id),
+            }
         }
     }
     for (row, present) in own {

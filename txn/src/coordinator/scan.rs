@@ -18,7 +18,7 @@ use storage::{Datum, Row};
 
 use crate::coordinator::buffer::{CommandNumber, Overlay};
 use crate::coordinator::transaction::{EntryStream, Inner, RowStream};
-use crate::remote::client::page;
+use crate::remote::client::{LAG_MAX, page};
 use crate::remote::message::{PageAsk, Reach};
 use crate::remote::{RemoteShard, ShardRef};
 use crate::replica::command::Timestamp;
@@ -404,15 +404,18 @@ impl<T: Item> Scan<T> {
                 }
                 Reader::Leader(ShardRef::Local(shard)) => {
                     let table = (self.source.table, self.planned);
+                    let mark = shard.transfer_mark();
                     let waited = shard.wait_to_scan(self.inner.asker(), table, self.source.index, (&from, &to), at);
-                    match waited.await {
-                        Err(TxnError::Moved { shard }) => {
+                    let waited = waited.await;
+                    match (shard.redirect(mark, &waited), waited) {
+                        (Some(shard), _) => Place::There { shard, page_count: 0 },
+                        (None, Ok(())) => Place::Here(Stored::clone(&shard)),
+                        (None, Err(TxnError::Moved { shard })) => {
                             shards.extend(self.inner.owners_after(shard).await?);
                             continue;
                         }
-                        waited => waited?,
+                        (None, Err(error)) => return Err(error),
                     }
-                    Place::Here(Stored::clone(&shard))
                 }
                 Reader::Leader(ShardRef::Remote(shard)) => Place::There { shard, page_count: 0 },
             };
@@ -538,7 +541,7 @@ impl<T: Item> Scan<T> {
                 };
                 *page_count += 1;
                 let stored = match *page_count {
-                    2 => shard.stored_at(asker, Reach::from(&ask)).await,
+                    2 => shard.stored_at(asker, Reach::from(&ask), LAG_MAX).await,
                     _ => Ok(None),
                 };
                 let page = match stored {

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{NodeId, Transport};
@@ -20,6 +21,7 @@ use crate::coordinator::interrupt::Interrupt;
 use crate::coordinator::transaction::Inner;
 use crate::locks::Owner;
 use crate::node::NodeInner;
+use crate::remote::client::LAG_MAX;
 use crate::remote::message::Reach;
 use crate::replica::command::Timestamp;
 use crate::replica::shard::asker::Asker;
@@ -30,6 +32,10 @@ use crate::{KeyRange, Node, TableId, TxnError};
 
 /// Parts that a scan has at least, if there are so many rows: for as many threads.
 const PARTS_MIN: usize = 8;
+
+/// How long a node waits for its replica when it was given a share as the leader, and another one leads by now. Unlike other
+/// scans, a share cannot be fetched in pages.
+const SHARE_LAG_MAX: Duration = Duration::from_secs(5);
 
 /// Rows that are counted without a break. What is read at once of larger ones counts for as many.
 const ROWS_COUNTED: usize = 8192;
@@ -148,7 +154,7 @@ pub(crate) async fn parts(
     ranges: &[KeyRange],
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     match whole(inner, table, ranges).await? {
-        Some((whole, scan)) => open(&inner.node, inner.asker(), &whole, Some(&scan)).await,
+        Some((whole, scan)) => open(&inner.node, inner.asker(), &whole, Some(&scan), LAG_MAX).await,
         None => Ok(None),
     }
 }
@@ -173,6 +179,9 @@ pub(crate) async fn shares(
             true => inner.node.nearest(*shard, whole.at),
             false => inner.node.leading(*shard),
         };
+        if reader.is_none() && inner.node.replicas.get(*shard).is_none() {
+            return Ok(None);
+        }
         // Without a leader that is known this node looks for one.
         shards.entry(reader.unwrap_or(here)).or_default().push(*shard);
     }
@@ -230,10 +239,11 @@ async fn open(
     asker: Asker<'_>,
     share: &Share,
     scan: Option<&Arc<OpenScan>>,
+    lag_max: Duration,
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     let mut share = share.clone();
     loop {
-        match open_parts(node, asker, &share, scan).await {
+        match open_parts(node, asker, &share, scan, lag_max).await {
             // It was split: the shards that own its rows now have all it had at the snapshot.
             Err(TxnError::Moved { shard }) => {
                 let owners = node.placement.owners_after(shard, asker.interrupt).await?;
@@ -250,6 +260,7 @@ async fn open_parts(
     asker: Asker<'_>,
     share: &Share,
     scan: Option<&Arc<OpenScan>>,
+    lag_max: Duration,
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     let mut parts = Vec::new();
     for (from, to) in &share.ranges {
@@ -266,7 +277,7 @@ async fn open_parts(
             async move {
                 match reader {
                     Reader::Replica(stored) => stored.check_version(reach.table, reach.planned).map(|()| Some(stored)),
-                    Reader::Leader(shard) => shard.stored_at(asker, reach).await,
+                    Reader::Leader(shard) => shard.stored_at(asker, reach, lag_max).await,
                 }
             }
         };
@@ -312,7 +323,7 @@ impl Shares {
     /// What waiting for writers below the snapshot reports. `None`: this node has no replica, or it lags.
     pub async fn open(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
         let inner = &self.scan.0;
-        open(&inner.node, inner.asker(), share, Some(&self.scan)).await
+        open(&inner.node, inner.asker(), share, Some(&self.scan), SHARE_LAG_MAX).await
     }
 }
 
@@ -327,6 +338,6 @@ impl Node {
             owner: share.owner,
             interrupt: &interrupt,
         };
-        open(&self.inner, asker, share, None).await
+        open(&self.inner, asker, share, None, SHARE_LAG_MAX).await
     }
 }

@@ -21,13 +21,14 @@ use storage::version::{Chain, Consolidation, consolidation};
 
 use crate::commit::Attempt;
 use crate::coordinator::buffer::{Buffer, Clear, FinalEntry, FinalRow};
+use crate::coordinator::pin::pin;
 use crate::coordinator::state::ShardUse;
 use crate::coordinator::transaction::Inner;
 use crate::locks::TxnId;
 use crate::node::NodeInner;
 use crate::replica::command::{Epoch, Staged, TableVersions, TransactionId, Write, Writes};
 use crate::replica::machine::staged::size_of;
-use crate::routing::placement::ShardId;
+use crate::routing::placement::{Placement, ShardId, Shards};
 use crate::timestamp::oracle::clock_ms;
 use crate::{Key, TableId, TxnError};
 
@@ -139,44 +140,80 @@ pub(crate) async fn gather(
     };
     let mut drain = buffer.drain()?;
     for clear in drain.clears() {
-        gathering.clear(clear);
+        gathering.clear(clear).await?;
     }
     let (expects, changes) = {
         let mut state = inner.state.lock();
         (std::mem::take(&mut state.expects), std::mem::take(&mut state.changes))
     };
     for (table, version) in changes {
-        gathering.change(table, version);
+        gathering.change(table, version).await?;
     }
     while let Some(row) = drain.next_row()? {
-        let shard = inner.node.placement.row(row.table, &row.key);
+        let shard = gathering.route(|placement| placement.row(row.table, &row.key)).await?;
         let write = gathering.row(row)?;
         gathering.push(shard, write).await?;
     }
     while let Some(entry) = drain.next_entry()? {
-        let (shard, write) = gathering.entry(&entry);
-        gathering.push(shard, write).await?;
+        let place =
+            |placement: &Placement| placement.entry(entry.table, entry.index, entry.global, &entry.value, &entry.row);
+        let shard = gathering.route(place).await?;
+        gathering.push(shard, entry_write(&entry)).await?;
     }
     gathering.finish(expects).await
 }
 
 impl Gathering<'_> {
-    fn clear(&mut self, clear: Clear) {
+    /// Makes sure that a shard stays as it is until the commit; `false` if it has been split.
+    async fn pin(&mut self, shard: ShardId) -> Result<bool, TxnError> {
+        if self.shards.iter().any(|used| used.shard == shard) {
+            return Ok(true);
+        }
+        let pinned = pin(self.inner, shard).await?;
+        self.shards.extend(pinned);
+        Ok(pinned.is_some())
+    }
+
+    /// Finds and pins the shard of a write.
+    async fn route(&mut self, place: impl Fn(&Placement) -> ShardId) -> Result<ShardId, TxnError> {
+        loop {
+            let shard = place(&self.inner.node.placement);
+            if self.pin(shard).await? {
+                return Ok(shard);
+            }
+        }
+    }
+
+    /// Finds and pins all shards of a table.
+    async fn route_table(&mut self, table: TableId) -> Result<Shards, TxnError> {
+        'map: loop {
+            let shards = self.inner.node.placement.table(table);
+            for shard in &shards {
+                if !self.pin(*shard).await? {
+                    continue 'map;
+                }
+            }
+            return Ok(shards);
+        }
+    }
+
+    async fn clear(&mut self, clear: Clear) -> Result<(), TxnError> {
         let (table, id) = match clear {
             Clear::Table(table) => (table, table),
             Clear::Index(table, index) => (table, index),
         };
-        for shard in self.inner.node.placement.table(table) {
+        for shard in self.route_table(table).await? {
             let clears = &mut self.parts.entry(shard).or_default().writes.clears;
             if !clears.contains(&id) {
                 clears.push(id);
             }
         }
+        Ok(())
     }
 
     /// A changed table has its new version on every shard that holds part of it.
-    fn change(&mut self, table: TableId, version: u64) {
-        for shard in self.inner.node.placement.table(table) {
+    async fn change(&mut self, table: TableId, version: u64) -> Result<(), TxnError> {
+        for shard in self.route_table(table).await? {
             self.parts
                 .entry(shard)
                 .or_default()
@@ -184,6 +221,7 @@ impl Gathering<'_> {
                 .changes
                 .push((table, version));
         }
+        Ok(())
     }
 
     fn row(&self, row: FinalRow) -> Result<Write, TxnError> {
@@ -209,17 +247,6 @@ impl Gathering<'_> {
         })
     }
 
-    fn entry(&self, entry: &FinalEntry) -> (ShardId, Write) {
-        let placement = &self.inner.node.placement;
-        let shard = placement.entry(entry.table, entry.index, entry.global, &entry.value, &entry.row);
-        let write = Write {
-            key: Bytes::from(mvcc::entry_key(entry.index, &entry.value, &entry.row)),
-            version: Bytes::from_static(mvcc::encode_entry(entry.present)),
-            fold: false,
-        };
-        (shard, write)
-    }
-
     async fn push(&mut self, shard: ShardId, write: Write) -> Result<(), TxnError> {
         let part = self.parts.entry(shard).or_default();
         let bytes = size_of(&write.key, &write.version);
@@ -236,6 +263,7 @@ impl Gathering<'_> {
     /// Sends ahead what is gathered for a shard.
     async fn stage(&mut self, shard: ShardId) -> Result<(), TxnError> {
         self.inner.interrupt.check()?;
+        self.inner.await_capacity().await?;
         let guard = self.guard.get_or_insert_with(|| Guard::new(self.inner));
         if !guard.shards.contains(&shard) {
             guard.shards.push(shard);
@@ -268,9 +296,12 @@ impl Gathering<'_> {
                     awaited.await?;
                 }
             }
+            leader.await_lease().await;
             let awaited = leader.stage((id, started_ms, staged.parts), epoch, chunk)?;
             staged.parts += 1;
             part.in_flight.push_back(awaited);
+            // The proposal has woken Raft's task, which may have to run on this thread.
+            tokio::task::yield_now().await;
         }
         Ok(())
     }
@@ -294,6 +325,28 @@ impl Gathering<'_> {
             guard: self.guard,
         })
     }
+}
+
+fn entry_write(entry: &FinalEntry) -> Write {
+    Write {
+        key: Bytes::from(mvcc::entry_key(entry.index, &entry.value, &entry.row)),
+        version: Bytes::from_static(mvcc::encode_entry(entry.present)),
+        fold: false,
+    }
+}
+
+/// Refuses a row at once that is too big to commit, if there is not even memory to encode it and find that out.
+pub(super) fn check_encodable(write: &crate::RowWrite) -> Result<(), TxnError> {
+    let size: usize = match write {
+        crate::RowWrite::Put(row) => row.iter().map(storage::Datum::size).sum(),
+        crate::RowWrite::Change(operations) => operations.iter().map(super::buffer::operation_size).sum(),
+        crate::RowWrite::Delete | crate::RowWrite::Move(_) => 0,
+    };
+    if size > VERSION_BYTES_MAX && !storage::memory::heap::has_room(size.saturating_mul(4)) {
+        let message = format!("row is too big: size {size}, maximum size {VERSION_BYTES_MAX}");
+        return Err(TxnError::Limit(message));
+    }
+    Ok(())
 }
 
 /// Cuts writes into pieces of at most [`STAGE_BYTES_MAX`], or one row.

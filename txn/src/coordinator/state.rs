@@ -22,7 +22,7 @@ pub(crate) enum Phase {
     Ended,
 }
 
-/// A shard this transaction holds locks on, or has seen unapplied commits of.
+/// A shard this transaction holds locks on, writes to, or has seen unapplied commits of.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShardUse {
     pub(crate) shard: ShardId,
@@ -49,8 +49,14 @@ pub(crate) struct State {
     pub(crate) snapshot: Option<Timestamp>,
     /// Locks were granted since the snapshot was drawn; SERIALIZABLE draws another one before it reads.
     pub(crate) snapshot_is_stale: bool,
+    /// Whether it has asked for an A lock. Additions under a row lock do not count: nobody else adds beside them.
+    pub(crate) has_asked_to_add: bool,
+    /// The running statement was refused because its snapshot is too old; see [`crate::Transaction::take_restart`].
+    pub(crate) needs_restart: bool,
     /// If the snapshot was chosen among those that are over ([`crate::coordinator::past`]): the moment it shows, in milliseconds since 1970.
     pub(crate) past_ms: Option<u64>,
+    /// Snapshots that other transactions may import ([`crate::Transaction::export_snapshot`]).
+    pub(crate) exported: Vec<Timestamp>,
     /// How often locks were granted: a snapshot that was asked for before does not show what they protect.
     pub(crate) grant_count: u64,
     /// Streams that still read at an older snapshot.
@@ -84,7 +90,10 @@ impl State {
             buffer: Buffer::default(),
             snapshot: None,
             snapshot_is_stale: false,
+            has_asked_to_add: false,
+            needs_restart: false,
             past_ms: None,
+            exported: Vec::new(),
             grant_count: 0,
             open_scans: 0,
             shards: SmallVec::new(),
@@ -126,6 +135,27 @@ impl State {
                 epoch,
                 dependency: sequence,
             }),
+        }
+    }
+
+    /// Notes that it uses a shard in an epoch, unless it has used it before. Returns what is noted.
+    pub(crate) fn use_shard(&mut self, shard: ShardId, epoch: Epoch) -> ShardUse {
+        if let Some(used) = self.shard_use(shard) {
+            return *used;
+        }
+        let used = ShardUse {
+            shard,
+            epoch,
+            dependency: 0,
+        };
+        self.shards.push(used);
+        used
+    }
+
+    /// Notes that a shard is to be released in the end, whatever becomes of a request.
+    pub(crate) fn note_asked(&mut self, shard: ShardId) {
+        if !self.asked.contains(&shard) {
+            self.asked.push(shard);
         }
     }
 

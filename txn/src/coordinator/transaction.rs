@@ -126,6 +126,11 @@ pub(crate) struct Inner {
 }
 
 impl Transaction {
+    /// The data directory of the transaction's node, for temporary files and statistics.
+    pub fn engine(&self) -> Arc<storage::Engine> {
+        self.inner.node.engine.clone()
+    }
+
     /// Number shown as the virtual transaction.
     pub fn id(&self) -> u64 {
         self.inner.id
@@ -383,7 +388,7 @@ impl Transaction {
     /// # Errors
     /// As [`write`](Self::write).
     pub fn change_table(&self, table: TableId, version: u64) -> Result<(), TxnError> {
-        let mut state = self.inner.writable()?;
+        let mut state = self.inner.writable(None)?;
         state::note_version(&mut state.changes, table, version);
         Ok(())
     }
@@ -401,7 +406,10 @@ impl Transaction {
     /// # Errors
     /// [`TxnError::DiskFull`] below the free-space reserve, or what ended the transaction.
     pub fn write(&self, table: TableId, key: &Key, write: RowWrite) -> Result<(), TxnError> {
-        let mut state = self.inner.writable()?;
+        super::staging::check_encodable(&write)?;
+        let mut state = self
+            .inner
+            .writable((!matches!(write, RowWrite::Delete)).then_some(table))?;
         let command = state.command;
         state.buffer.write_row(command, table, key, write);
         self.inner.bound(&mut state)
@@ -420,7 +428,7 @@ impl Transaction {
         row: &Key,
         present: bool,
     ) -> Result<(), TxnError> {
-        let mut state = self.inner.writable()?;
+        let mut state = self.inner.writable(present.then_some(table))?;
         let command = state.command;
         let (value, row) = (value.clone(), row.clone());
         state.buffer.write_entry(
@@ -443,7 +451,7 @@ impl Transaction {
     /// # Errors
     /// As [`write`](Self::write).
     pub fn clear_table(&self, table: TableId) -> Result<(), TxnError> {
-        let mut state = self.inner.writable()?;
+        let mut state = self.inner.writable(None)?;
         let command = state.command;
         state.buffer.clear(command, Clear::Table(table));
         Ok(())
@@ -454,7 +462,7 @@ impl Transaction {
     /// # Errors
     /// As [`write`](Self::write).
     pub fn clear_index(&self, table: TableId, index: IndexId) -> Result<(), TxnError> {
-        let mut state = self.inner.writable()?;
+        let mut state = self.inner.writable(None)?;
         let command = state.command;
         state.buffer.clear(command, Clear::Index(table, index));
         Ok(())
@@ -533,8 +541,9 @@ impl Inner {
 
     /// The state, if the transaction can go on.
     pub(crate) fn usable(&self) -> Result<MutexGuard<'_, State>, TxnError> {
-        self.interrupt.check()?;
         let state = self.state.lock();
+        // Under the mutex, so that no commit begins after `wound` has decided to release the locks.
+        self.interrupt.check()?;
         match state.phase {
             Phase::Active => Ok(state),
             Phase::Committing | Phase::Deciding | Phase::Ended => {
@@ -543,18 +552,33 @@ impl Inner {
         }
     }
 
-    /// As [`Self::usable`], for writing.
-    fn writable(&self) -> Result<MutexGuard<'_, State>, TxnError> {
-        let state = self.usable()?;
-        if self.node.is_disk_full() {
-            return Err(TxnError::DiskFull);
+    /// Dooms the transaction and releases its locks at once: its client may be idle, and others wait for them. A commit that
+    /// has begun ends by itself.
+    pub(crate) fn wound(&self, error: TxnError) {
+        self.interrupt.doom(error);
+        let shards = {
+            let state = self.state.lock();
+            if state.phase != Phase::Active {
+                return;
+            }
+            // They stay listed, so that the rollback releases what a request in flight is still granted.
+            state.all_shards()
+        };
+        for id in shards {
+            self.node.leader(id).release(self.id);
         }
+    }
+
+    /// As [`Self::usable`], for a write that adds something to a table or does not.
+    fn writable(&self, added_to: Option<TableId>) -> Result<MutexGuard<'_, State>, TxnError> {
+        let state = self.usable()?;
+        self.node.check_space(added_to)?;
         Ok(state)
     }
 
     /// Sets the writes of a large transaction aside.
     fn bound(&self, state: &mut State) -> Result<(), TxnError> {
-        if state.buffer.is_large() {
+        if state.buffer.must_spill() {
             state.buffer.set_aside(&self.node.engine, self.id)?;
         }
         Ok(())
@@ -635,9 +659,11 @@ impl Inner {
                         continue;
                     };
                     if shard.hides_table(*table, self.id) {
+                        let mark = shard.transfer_mark();
                         match shard.wait_for_table(self.asker(), *table).await {
                             // Whoever had the table there has lost it.
                             Ok(()) | Err(TxnError::Moved { .. }) => {}
+                            Err(error) if shard.is_superseded(mark, &error) => {}
                             Err(error) => return Err(error),
                         }
                     }
@@ -652,7 +678,8 @@ impl Inner {
     pub(crate) fn hold_back_garbage(&self, state: &State, at: Timestamp) {
         use std::sync::atomic::Ordering;
         let oldest = self.oldest_snapshot.load(Ordering::Relaxed);
-        let keeps_older = oldest != 0 && (state.open_scans > 0 || self.options.isolation == Isolation::RepeatableRead);
+        let is_in_use = state.open_scans > 0 || !state.exported.is_empty();
+        let keeps_older = oldest != 0 && (is_in_use || self.options.isolation == Isolation::RepeatableRead);
         if !keeps_older || at < oldest {
             self.oldest_snapshot.store(at, Ordering::SeqCst);
         }

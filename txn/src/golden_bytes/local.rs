@@ -1,6 +1,7 @@
 //! Golden keys and values of a node's local metadata.
 
 use super::pin;
+use crate::cluster::recover::{FINISHED, RECOVERED, UNFINISHED, was_recovered};
 use crate::node::at_rest::{COMPLETE, Complete};
 use crate::node::{FOUNDED, SHARD_COUNT, START, begin_incarnation, shard_count};
 use crate::replica::{REPLICAS, joined};
@@ -19,9 +20,17 @@ fn local_metadata() {
         pin::<Vec<ShardId>>(golden, "replicas value", &vec![0, 300]);
         golden.bytes("joined key", joined(300));
         golden.bytes("founded key", FOUNDED);
+        golden.bytes("may-found key", crate::network::seeds::MAY_FOUND);
+        golden.bytes("recovered key", RECOVERED);
 
         let directory = tempfile::tempdir().unwrap();
         let engine = storage::Engine::open(directory.path(), Default::default()).unwrap();
+        for (name, value, is_finished) in [("unfinished", UNFINISHED, None), ("finished", FINISHED, Some(true))] {
+            golden.bytes(&format!("recovered value, {name}"), value);
+            engine.local_put(RECOVERED, value).unwrap();
+            assert_eq!(was_recovered(&engine).ok(), is_finished);
+        }
+
         shard_count(&engine, 8).unwrap();
         golden.bytes("shard-count key", SHARD_COUNT);
         golden.bytes("shard-count value", engine.local_get(SHARD_COUNT).unwrap().unwrap());

@@ -33,3 +33,13 @@ fn pin_enum<T: Serialize + DeserializeOwned + Debug>(
     }
     golden.require_variants::<T>(name);
 }
+
+#[test]
+fn messages_of_transactions() {
+    use crate::remote::message::{Answer, Envelope};
+
+    golden::Layouts::default()
+        .of::<Envelope>()
+        .of::<Answer>()
+        .check("src/golden_bytes/messages/remote.txt");
+}

@@ -31,19 +31,22 @@ const COLLECT_TICKS: u32 = 8;
 /// How far back the horizon lies on a node that is alone, where no message is late. In a cluster leaders keep decisions in memory
 /// for so long: it is rare that somebody asks for older ones.
 const RECENT_MS: u64 = 60_000;
+/// The longest retention while free space is below the reserve. Reads at closed timestamps lag by less.
+const SHORT_RETENTION: Duration = Duration::from_secs(3);
 /// Keys one command collects at most, so that apply is not held up for long.
-const COLLECT_KEYS_MAX: usize = 1000;
+pub(super) const COLLECT_KEYS_MAX: usize = 1000;
 /// Keys one round of a full scan looks at.
 const SCAN_KEYS_MAX: usize = 20_000;
 
 /// Waits for the next tick; the node, unless it has stopped.
-async fn next_tick(node: &Weak<NodeInner>) -> Option<Arc<NodeInner>> {
+pub(super) async fn next_tick(node: &Weak<NodeInner>) -> Option<Arc<NodeInner>> {
     tokio::time::sleep(TICK).await;
     node.upgrade().filter(|node| !node.is_stopping.load(Ordering::Acquire))
 }
 
 /// Starts the node's tasks.
 pub(crate) fn start(node: &Arc<NodeInner>) {
+    super::reclaim::start(node);
     let node = Arc::downgrade(node);
     let ticking = node.clone();
     tokio::spawn(async move {
@@ -143,7 +146,11 @@ pub(crate) fn horizon_ms(node: &NodeInner, now_ms: u64) -> u64 {
 
 /// What nobody may read below from now on.
 pub(crate) fn safe_point(node: &NodeInner) -> Timestamp {
-    let retention = (node.config.retention.as_millis() as u64) << COUNTER_BITS;
+    let retention = match node.is_disk_full() {
+        true => node.config.retention.min(SHORT_RETENTION),
+        false => node.config.retention,
+    };
+    let retention = (retention.as_millis() as u64) << COUNTER_BITS;
     // Taken before the snapshots are looked at: one that is registered later was drawn later.
     let newest = node.timestamps.newest();
     let oldest = match node.peers().is_empty() {
@@ -168,7 +175,8 @@ async fn fold_long(node: &NodeInner, shard: &Arc<Shard>) -> Result<(), TxnError>
 
 /// Consolidates what readers found long, and collects garbage below the safe point.
 pub(crate) async fn tidy(node: &NodeInner, shard: &Arc<Shard>) -> Result<(), TxnError> {
-    if node.is_disk_full() && shard.facts.garbage.is_empty() {
+    // That is the time of `reclaim`.
+    if node.is_disk_full() {
         return Ok(());
     }
     fold_long(node, shard).await?;
@@ -187,7 +195,7 @@ pub(crate) async fn tidy(node: &NodeInner, shard: &Arc<Shard>) -> Result<(), Txn
     collect(shard, safe_point, keys).await
 }
 
-async fn collect(shard: &Arc<Shard>, safe_point: Timestamp, keys: Vec<Bytes>) -> Result<(), TxnError> {
+pub(super) async fn collect(shard: &Arc<Shard>, safe_point: Timestamp, keys: Vec<Bytes>) -> Result<(), TxnError> {
     let mut garbage = Vec::new();
     for key in keys {
         let hidden_below = mvcc::id_of(&key).map_or(0, |id| shard.facts.clears.hidden_below(&[id], safe_point));
@@ -242,7 +250,11 @@ fn finished_clears(shard: &Shard, safe_point: Timestamp) -> Result<Vec<(u32, Tim
 
 /// Part of a scan of the whole family for garbage that nobody remembers (it was made before the start, or there was too much
 /// of it): keys with more than one version, and where to go on.
-fn find_garbage(shard: &Shard, from: &[u8], safe_point: Timestamp) -> Result<(Vec<Bytes>, Option<Bytes>), TxnError> {
+pub(super) fn find_garbage(
+    shard: &Shard,
+    from: &[u8],
+    safe_point: Timestamp,
+) -> Result<(Vec<Bytes>, Option<Bytes>), TxnError> {
     Ok(mvcc::keys_with_garbage(&shard.view(), from, safe_point, SCAN_KEYS_MAX)?)
 }
 

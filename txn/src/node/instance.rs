@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use consensus::{Group, Groups, GroupsOptions, LocalTransport, Members, NodeId, Transport};
+use consensus::{Group, Groups, GroupsOptions, LocalTransport, Members, NodeId, Timing, Transport};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -91,8 +91,12 @@ pub struct NodeConfig {
     pub lock_memory_bytes_max: usize,
     /// Bytes of a shard's log after which a snapshot is taken; they stay until the next one is.
     pub log_bytes: usize,
+    /// Raft's heartbeat interval and election timeouts.
+    pub timing: Timing,
     /// How it is connected to other nodes; `None` if it is alone.
     pub cluster: Option<ClusterConfig>,
+    /// Says which messages and records may be used.
+    pub version: Arc<consensus::ClusterVersion>,
 }
 
 impl Default for NodeConfig {
@@ -107,7 +111,9 @@ impl Default for NodeConfig {
             free_space_reserve_bytes: storage::EngineOptions::default().free_space_reserve_bytes,
             lock_memory_bytes_max: LockConfig::default().memory_bytes_max,
             log_bytes: GroupsOptions::default().snapshot_bytes,
+            timing: Timing::default(),
             cluster: None,
+            version: consensus::ClusterVersion::newest(),
         }
     }
 }
@@ -203,6 +209,11 @@ impl Node {
         }
     }
 
+    /// The node's memory budget and its parts.
+    pub fn memory_use(&self) -> impl Iterator<Item = storage::engine::MemoryUse> {
+        self.inner.engine.memory_use().into_iter()
+    }
+
     /// Opens or creates a data directory, and nothing in it.
     pub(crate) fn open_engine(config: &NodeConfig) -> Result<Arc<Engine>, TxnError> {
         let options = storage::EngineOptions {
@@ -214,6 +225,7 @@ impl Node {
 
     /// As [`open`](Self::open), where somebody has looked into the directory before.
     pub(crate) async fn open_on(engine: Arc<Engine>, config: NodeConfig) -> Result<Arc<Node>, TxnError> {
+        engine.raise_format(config.version.format())?;
         let (failed, failure) = watch::channel(None);
         let shard_count = shard_count(&engine, config.shard_count)?;
         let cluster = config.cluster.clone().unwrap_or_else(ClusterConfig::alone);
@@ -223,12 +235,13 @@ impl Node {
             cluster.transport.clone(),
             GroupsOptions {
                 node: cluster.node,
+                version: config.version.clone(),
                 snapshot_bytes: config.log_bytes,
                 on_fatal: Arc::new(move |error| {
                     tracing::error!(%error, "storage failed: the node stops");
                     failed.send_replace(Some(error.to_string()));
                 }),
-                ..GroupsOptions::default()
+                ..config.timing.options()
             },
         )
         .map_err(from_consensus)?;
@@ -395,8 +408,8 @@ impl Node {
         sequence: u32,
         advance: &'a (dyn Fn(Option<Vec<u8>>) -> Result<Vec<u8>, TxnError> + Send + Sync),
     ) -> BoxFuture<'a, Result<Vec<u8>, TxnError>> {
-        if self.inner.is_disk_full() {
-            return std::future::ready(Err(TxnError::DiskFull)).boxed();
+        if let Err(error) = self.inner.check_space(None) {
+            return std::future::ready(Err(error)).boxed();
         }
         self.inner.move_sequence(sequence, advance).boxed()
     }
@@ -570,7 +583,9 @@ impl NodeInner {
             }
             is_alone = is_alone
                 && match members {
-                    Members::Unknown => replica.group.voters().into_iter().eq([node]),
+                    Members::Unknown => {
+                        replica.group.voters().into_iter().eq([node]) && !replica.group.is_catching_up()
+                    }
                     Members::Alone | Members::Voters(_) => replica.is_alone(node).await,
                 };
             if is_alone {

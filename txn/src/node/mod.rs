@@ -7,6 +7,10 @@ pub(crate) mod housekeeping;
 mod instance;
 pub mod outcome;
 pub(crate) mod paths;
+mod pressure;
+mod reclaim;
 pub(crate) mod recovery;
+mod reserve;
+pub mod salvage;
 
 pub use instance::*;

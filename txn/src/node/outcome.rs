@@ -13,7 +13,6 @@ use futures::stream::FuturesUnordered;
 use crate::TxnError;
 use crate::locks::TxnId;
 use crate::node::Node;
-use crate::remote::ShardRef;
 use crate::remote::message::{Answer, NodeAsk};
 use crate::remote::tell::coordinator_of;
 use crate::replica::command::{Decision, DecisionRecord, TransactionId};
@@ -49,12 +48,7 @@ impl Node {
         }
         let (mut is_remembered, mut is_pending, mut unreached) = (true, false, None);
         let shards = std::iter::once(META).chain(inner.placement.map().all());
-        let asked = shards.map(|shard| async move {
-            match inner.leader(shard) {
-                ShardRef::Local(shard) => shard.last_outcome(id).await,
-                ShardRef::Remote(remote) => remote.outcome(id).await,
-            }
-        });
+        let asked = shards.map(|shard| async move { inner.leader(shard).last_outcome(id).await });
         let mut answers: FuturesUnordered<_> = asked.collect();
         while let Some(answer) = answers.next().await {
             let (found, horizon_ms) = match answer {

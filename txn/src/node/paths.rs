@@ -185,17 +185,29 @@ impl Paths {
         if news.is_empty() {
             return Ok(());
         }
-        let written = match node.leader(META) {
-            ShardRef::Local(meta) => self.write(node, &meta, &news).await,
-            ShardRef::Remote(meta) => tell_leader(&meta, &news)
-                .await
-                .map(|index| self.know_ahead(node, index, &news)),
-        };
+        let written = self.register(node, &news).await;
         if let Err(error) = written {
             // What had been told before stays in front.
             self.pending.lock().splice(0..0, news);
             return Err(error);
         }
+        Ok(())
+    }
+
+    /// Makes news known, wherever the meta group is led.
+    async fn register(&self, node: &Arc<NodeInner>, news: &[News]) -> Result<(), TxnError> {
+        let meta = match node.leader(META) {
+            ShardRef::Local(meta) => {
+                let mark = meta.transfer_mark();
+                let written = self.write(node, &meta, news).await;
+                let Some(next) = meta.redirect(mark, &written) else {
+                    return written;
+                };
+                next
+            }
+            ShardRef::Remote(meta) => meta,
+        };
+        self.know_ahead(node, tell_leader(&meta, news).await?, news);
         Ok(())
     }
 
@@ -254,9 +266,7 @@ async fn write_changes(node: &NodeInner, meta: &Arc<Shard>, before: &Shapes, sha
         if changes.is_empty() {
             continue;
         }
-        if node.is_disk_full() {
-            return Err(TxnError::DiskFull);
-        }
+        node.check_space(None)?;
         for changes in parts(changes) {
             let (table, column) = *column;
             let body = Body::Paths { table, column, changes };

@@ -45,7 +45,7 @@ const LARGE_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// How long a replica of this node may need to catch up before rows are fetched from the leader instead.
-const LAG_MAX: Duration = Duration::from_millis(100);
+pub(crate) const LAG_MAX: Duration = Duration::from_millis(100);
 /// How long a node is given to answer what never waits.
 pub(super) const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -246,6 +246,7 @@ fn answer_timeout(ask: &ShardAsk) -> Option<Duration> {
         | ShardAsk::Deliver { .. }
         | ShardAsk::Outcome { .. }
         | ShardAsk::MoveSequence { .. }
+        | ShardAsk::Backup(_)
         | ShardAsk::Learn(_) => Some(LARGE_TIMEOUT),
         ShardAsk::RollBack { .. }
         | ShardAsk::Release { .. }
@@ -456,8 +457,14 @@ impl RemoteShard {
         }
     }
 
-    /// The replica of this node, once it has applied what the leader says lies below a snapshot.
-    pub(crate) async fn stored_at(&self, asker: Asker<'_>, reach: Reach) -> Result<Option<Stored>, TxnError> {
+    /// The replica of this node, once it has applied what the leader says lies below a snapshot; `None` if that takes longer
+    /// than `lag_max`.
+    pub(crate) async fn stored_at(
+        &self,
+        asker: Asker<'_>,
+        reach: Reach,
+        lag_max: Duration,
+    ) -> Result<Option<Stored>, TxnError> {
         let Some(replica) = self.node.replicas.get(self.id) else {
             return Ok(None);
         };
@@ -465,7 +472,7 @@ impl RemoteShard {
             Answer::Reached(applied) => applied,
             other => return Err(other.unexpected()),
         };
-        let has_applied = replica.group.wait_applied(applied, LAG_MAX).await;
+        let has_applied = replica.group.wait_applied(applied, lag_max).await;
         Ok(has_applied.then(|| replica.stored()))
     }
 

@@ -33,12 +33,20 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 impl NodeInner {
     /// The newest version of the registry, from the leader of the meta group; `everywhere`: once all nodes have applied it.
     async fn registry_version(self: &Arc<Self>, everywhere: bool) -> Result<u64, TxnError> {
-        match self.leader(META) {
-            ShardRef::Local(meta) => self.registry_here(&meta, everywhere).await,
-            ShardRef::Remote(meta) => match meta.ask(ShardAsk::Registry { everywhere }).await? {
-                Answer::Registry(version) => Ok(version),
-                other => Err(other.unexpected()),
-            },
+        let meta = match self.leader(META) {
+            ShardRef::Local(meta) => {
+                let mark = meta.transfer_mark();
+                let version = self.registry_here(&meta, everywhere).await;
+                let Some(next) = meta.redirect(mark, &version) else {
+                    return version;
+                };
+                next
+            }
+            ShardRef::Remote(meta) => meta,
+        };
+        match meta.ask(ShardAsk::Registry { everywhere }).await? {
+            Answer::Registry(version) => Ok(version),
+            other => Err(other.unexpected()),
         }
     }
 

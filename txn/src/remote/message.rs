@@ -121,6 +121,8 @@ pub(crate) enum ShardAsk {
     },
     /// Do you lead, and can nobody else?
     Lead,
+    /// Part of a backup (since protocol 14).
+    Backup(crate::backup::page::PageRequest),
 }
 
 /// What is asked of a replica.
@@ -327,6 +329,8 @@ pub(crate) enum Answer {
     Registry(u64),
     Bytes(u64),
     Locks(Vec<LockEntryWire>),
+    /// `None` while a commit below the snapshot is undecided (since protocol 14).
+    Backup(Option<Box<crate::backup::page::Page>>),
 }
 
 /// A line of `pg_locks`.

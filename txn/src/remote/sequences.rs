@@ -29,7 +29,14 @@ impl NodeInner {
         advance: Advance<'_>,
     ) -> Result<Vec<u8>, TxnError> {
         match self.leader(META) {
-            ShardRef::Local(meta) => self.move_sequence_here(&meta, sequence, advance).await,
+            ShardRef::Local(meta) => {
+                let mark = meta.transfer_mark();
+                let moved = self.move_sequence_here(&meta, sequence, advance).await;
+                let Some(next) = meta.redirect(mark, &moved) else {
+                    return moved;
+                };
+                move_elsewhere(&next, sequence, advance).await
+            }
             ShardRef::Remote(meta) => move_elsewhere(&meta, sequence, advance).await,
         }
     }

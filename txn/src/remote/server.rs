@@ -79,6 +79,8 @@ async fn answer_either(node: &Arc<NodeInner>, attempt: u32, ask: Ask) -> Answer 
             let Some(shard) = node.local_leader(id) else {
                 return Answer::NotLeader(node.leader_hint(id));
             };
+            let mark = shard.transfer_mark();
+            let is_commit = matches!(*ask, ShardAsk::CommitOnePhase { .. } | ShardAsk::Resolve { .. });
             let answer = answer_for_shard(node, &shard, attempt, *ask).await;
             node.crash_point("answer").await;
             match answer.unwrap_or_else(Answer::Refused) {
@@ -89,6 +91,9 @@ async fn answer_either(node: &Arc<NodeInner>, attempt: u32, ask: Ask) -> Answer 
                     if (error.is_retryable() || error.is_unavailable())
                         && node.local_leader(id).is_none_or(|leader| leader.has_stopped()) =>
                 {
+                    Answer::NotLeader(node.leader_hint(id))
+                }
+                Answer::Refused(error) if !is_commit && shard.is_superseded(mark, &error) => {
                     Answer::NotLeader(node.leader_hint(id))
                 }
                 answer => answer,
@@ -185,6 +190,7 @@ async fn answer_for_shard(
             epoch,
             versions,
         } => {
+            shard.await_lease().await;
             let staged = shard.stage((transaction, started_ms, part), epoch, versions)?;
             done(staged.applied().await)?
         }
@@ -238,6 +244,7 @@ async fn answer_for_shard(
             Answer::Done
         }
         ShardAsk::Lead => done(shard.confirm_lease().await)?,
+        ShardAsk::Backup(request) => Answer::Backup(crate::backup::page::answer(node, shard, request).await?),
     })
 }
 
@@ -257,7 +264,11 @@ async fn lock(node: &Arc<NodeInner>, shard: &Arc<Shard>, attempt: u32, ask: Lock
         planned,
         then,
     } = ask;
-    let received = Instant::now();
+    let (received, mark) = (Instant::now(), shard.transfer_mark());
+    // A leader that has just handed over may still be asked. Who holds nothing here loses nothing by asking the next one.
+    if epoch.is_none() && shard.confirm_lease().await.is_err_and(|error| error.is_retryable()) {
+        return Ok(Answer::NotLeader(None));
+    }
     let transaction = owner.txn.0;
     let requests: Vec<LockRequest> = requests
         .into_iter()
@@ -306,8 +317,17 @@ async fn lock(node: &Arc<NodeInner>, shard: &Arc<Shard>, attempt: u32, ask: Lock
         owner,
         interrupt: &interrupt,
     };
-    let epoch = epoch.unwrap_or_else(|| shard.core().epoch);
-    let (granted, seen) = shard.lock(asker, epoch, batch).await;
+    let is_new_here = epoch.is_none();
+    let entered = shard.enter(asker, is_first, deadline).await;
+    let epoch = epoch.unwrap_or_else(|| entered.clone().unwrap_or_else(|_| shard.core().epoch));
+    let (granted, seen) = match entered {
+        Ok(_) => shard.lock(asker, epoch, batch).await,
+        Err(error) => (Err(error), 0),
+    };
+    if is_new_here && granted.as_ref().is_err_and(|error| shard.is_superseded(mark, error)) {
+        // Not remembered as the answer: this node may lead on, and be asked again.
+        return Ok(Answer::NotLeader(node.leader_hint(shard.id)));
+    }
     if granted == Err(TxnError::Cancelled) {
         // Stopped for a repetition or for something later; dropping the run says so.
         return Ok(Answer::Late);
@@ -452,6 +472,10 @@ async fn deliver(node: &Arc<NodeInner>, shard: &Arc<Shard>, message: Message, pa
             refused,
         };
     }
+    if !matches!(message, Message::Decide(..)) {
+        // Without a lease the vote would be no. A decision that is refused is sent again.
+        shard.await_lease().await;
+    }
     let (_slot, mut replies) = node.remote.take_along(txn);
     let refused = shard.deliver(message, payload).err();
     let mut taken: Vec<Reply> = Vec::new();
@@ -489,7 +513,7 @@ async fn answer_for_node(node: &Arc<NodeInner>, ask: NodeAsk) -> Result<Answer, 
         }
         NodeAsk::Doom(id, error) => {
             if let Some(inner) = node.live.get(id) {
-                inner.interrupt.doom(error);
+                inner.wound(error);
             }
             Answer::Done
         }

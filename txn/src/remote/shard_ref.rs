@@ -1,9 +1,11 @@
 //! ShardRef: a shard's leader, to be asked without knowing where it is.
 //!
 //! Where this node leads, a call is a call: nothing is allocated, no other task is woken. What goes to another node is boxed,
-//! so that it makes the future of a local call neither larger nor its type deeper.
+//! so that it makes the future of a local call neither larger nor its type deeper. A read that fails here because
+//! leadership is changing is sent to the next leader.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -21,7 +23,7 @@ use crate::replica::shard::read::{Newest, Question};
 use crate::replica::shard::steps::Payload;
 use crate::replica::shard::stored::Stored;
 use crate::routing::placement::ShardId;
-use crate::{IndexId, Key, TableId, TxnError};
+use crate::{IndexId, Key, TableId, TransactionOutcome, TxnError};
 
 /// A shard's leader.
 #[derive(Clone)]
@@ -68,26 +70,49 @@ impl ShardRef {
         wanted: Wanted<'_>,
     ) -> Result<Option<Row>, TxnError> {
         match self {
-            ShardRef::Local(shard) => shard.read_row(asker, row, at, wanted).await,
+            ShardRef::Local(shard) => {
+                let mark = shard.transfer_mark();
+                let read = shard.read_row(asker, row, at, wanted).await;
+                let Some(next) = shard.redirect(mark, &read) else {
+                    return read;
+                };
+                next.read_row(asker, row, at, wanted).boxed().await
+            }
             ShardRef::Remote(shard) => shard.read_row(asker, row, at, wanted).boxed().await,
         }
     }
 
     /// The replica of this node, once it has all there is of a range at a snapshot. `None`: this node has none, or it lags.
-    pub(crate) async fn stored_at(&self, asker: Asker<'_>, reach: Reach) -> Result<Option<Stored>, TxnError> {
+    pub(crate) async fn stored_at(
+        &self,
+        asker: Asker<'_>,
+        reach: Reach,
+        lag_max: Duration,
+    ) -> Result<Option<Stored>, TxnError> {
         match self {
             ShardRef::Local(shard) => {
-                shard.reach(asker, &reach).await?;
-                Ok(Some(Stored::clone(shard)))
+                let mark = shard.transfer_mark();
+                let reached = shard.reach(asker, &reach).await;
+                match shard.redirect(mark, &reached) {
+                    None => reached.map(|()| Some(Stored::clone(shard))),
+                    Some(next) => next.stored_at(asker, reach, lag_max).boxed().await,
+                }
             }
-            ShardRef::Remote(shard) => shard.stored_at(asker, reach).boxed().await,
+            ShardRef::Remote(shard) => shard.stored_at(asker, reach, lag_max).boxed().await,
         }
     }
 
     /// The newest state of a row; see [`Shard::newest`].
     pub(crate) async fn newest(&self, asker: Asker<'_>, question: Question<'_>) -> Result<Newest, TxnError> {
         match self {
-            ShardRef::Local(shard) => shard.surely(|shard| shard.newest(question)).await,
+            ShardRef::Local(shard) => {
+                let mark = shard.transfer_mark();
+                let read = shard.surely(|shard| shard.newest(question)).await;
+                let Some(next) = shard.redirect(mark, &read) else {
+                    return read;
+                };
+                next.newest(asker, question).boxed().await
+            }
             ShardRef::Remote(shard) => shard.newest(asker, question).boxed().await,
         }
     }
@@ -101,7 +126,14 @@ impl ShardRef {
         value: &Key,
     ) -> Result<(Vec<Key>, (Epoch, u64)), TxnError> {
         match self {
-            ShardRef::Local(shard) => shard.surely(|shard| shard.newest_entries(held, index, value)).await,
+            ShardRef::Local(shard) => {
+                let mark = shard.transfer_mark();
+                let read = shard.surely(|shard| shard.newest_entries(held, index, value)).await;
+                let Some(next) = shard.redirect(mark, &read) else {
+                    return read;
+                };
+                next.newest_entries(asker, held, index, value).boxed().await
+            }
             ShardRef::Remote(shard) => shard.newest_entries(asker, held, index, value).boxed().await,
         }
     }
@@ -127,6 +159,28 @@ impl ShardRef {
         match self {
             ShardRef::Local(shard) => shard.confirm(id, epoch).await,
             ShardRef::Remote(shard) => shard.confirm(id, epoch).boxed().await,
+        }
+    }
+
+    /// See [`Shard::await_lease`]; another node does that itself.
+    pub(crate) async fn await_lease(&self) {
+        if let ShardRef::Local(shard) = self {
+            shard.await_lease().await;
+        }
+    }
+
+    /// See [`Shard::last_outcome`].
+    pub(crate) async fn last_outcome(&self, id: TransactionId) -> Result<(Option<TransactionOutcome>, u64), TxnError> {
+        match self {
+            ShardRef::Local(shard) => {
+                let mark = shard.transfer_mark();
+                let found = shard.last_outcome(id).await;
+                let Some(next) = shard.redirect(mark, &found) else {
+                    return found;
+                };
+                next.outcome(id).boxed().await
+            }
+            ShardRef::Remote(shard) => shard.outcome(id).boxed().await,
         }
     }
 

@@ -73,6 +73,11 @@ impl Remote {
             .is_some_and(|(me, ..)| coordinator_of(id) != *me & ((1 << NODE_BITS) - 1))
     }
 
+    /// The node, unless it is gone.
+    pub(crate) fn node(&self) -> Option<Arc<NodeInner>> {
+        self.node.get()?.1.upgrade()
+    }
+
     /// Does something for which the node is needed, behind whoever asks for it.
     fn later<F>(&self, work: impl FnOnce(Arc<NodeInner>) -> F)
     where

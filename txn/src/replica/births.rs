@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::replica::Replicas;
-use crate::routing::placement::ShardId;
+use crate::routing::placement::{META, ShardId};
 
 /// How often votes are asked for: the other members open their replicas in the same moment.
 const CAMPAIGNS: u32 = 10;
@@ -66,6 +66,10 @@ pub(crate) async fn open(node: &Arc<NodeInner>, birth: Birth) -> Result<(), TxnE
     }
     node.crash_point("split: birth").await;
     settle_parent(node, birth.parent).await?;
+    if node.peers().is_empty() && node.replicas.get(META).is_some() {
+        // The salvage of a single node's log must not find a shard that is cut, and a meta group that knows of no split.
+        settle_parent(node, META).await?;
+    }
     for half in new {
         let Some(replica) = Replicas::open_half(node, half).await? else {
             continue;

@@ -16,7 +16,7 @@ pub(crate) fn from_consensus(error: ConsensusError) -> TxnError {
             TxnError::leader_changed()
         }
         ConsensusError::Overloaded => TxnError::serialization("a shard had too many commands on their way"),
-        ConsensusError::Stopped | ConsensusError::NoSuchGroup(_) => TxnError::Unavailable,
+        ConsensusError::Stopped | ConsensusError::NoSuchGroup(_) | ConsensusError::Diverged(_) => TxnError::Unavailable,
         ConsensusError::Membership(text) | ConsensusError::Configuration(text) => TxnError::Io(text),
     }
 }

@@ -20,9 +20,11 @@ pub(crate) struct Leaders {
 }
 
 impl Leaders {
-    /// The leader of a group, if it is here.
+    /// The leader of a group, if it is here. One that steps down is not: its successor may grant locks before this node has
+    /// heard of it, and their holders must find that successor.
     pub(crate) fn get(&self, id: ShardId) -> Option<Arc<Shard>> {
-        self.table.load().get(id as usize)?.clone()
+        let leader = self.table.load().get(id as usize)?.clone();
+        leader.filter(|leader| !leader.is_stepping_down())
     }
 
     /// All leaders of this node, the meta group's first.

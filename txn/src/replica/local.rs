@@ -183,7 +183,7 @@ impl Replicas {
         // First: if deleting fails, calling again finishes, and a restart does not open what is half there.
         Self::record(node, id, false)?;
         Self::delete(node, id).await?;
-        if let Some(shard) = node.leaders.get(id) {
+        if let Some(shard) = node.leaders.all().into_iter().find(|shard| shard.id == id) {
             node.leaders.end(&shard);
         }
         Ok(())
@@ -228,6 +228,11 @@ impl Replica {
     /// Who leads the group, as far as is known here.
     pub(crate) fn leader_hint(&self) -> Option<NodeId> {
         self.group.current_leadership().leader
+    }
+
+    /// Whether this node was elected and has failed to rebuild its locks.
+    pub(crate) fn cannot_lead(&self) -> bool {
+        matches!(*self.began.borrow(), Some(Err(_)))
     }
 
     /// Waits until this node leads the group and its locks are rebuilt.
@@ -308,7 +313,15 @@ async fn follow(node: Weak<NodeInner>, replica: Arc<Replica>, mut leadership: wa
             // A group that has stopped stays in the table: it says why it stopped.
             if now.role != Role::Stopped {
                 node.leaders.end(&shard);
-                tracing::info!(shard = replica.id, term, leader = now.leader, "leads no more");
+                match shard.is_stepping_down() {
+                    true => tracing::info!(
+                        shard = replica.id,
+                        term,
+                        leader = now.leader,
+                        "has stepped down as planned"
+                    ),
+                    false => tracing::info!(shard = replica.id, term, leader = now.leader, "leads no more"),
+                }
             }
             replica.began.send_replace(None);
             shard.end(&TxnError::Unavailable);

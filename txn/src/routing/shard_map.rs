@@ -233,6 +233,41 @@ impl ShardMap {
         ranges.insert(place + 1, (at, second));
     }
 
+    /// The split of a shard, in progress or done.
+    pub(crate) fn split_of(&self, shard: ShardId) -> Option<Split> {
+        self.splits.iter().find(|split| split.shard == shard).copied()
+    }
+
+    /// For recovery: records a split of an owner that began without this map knowing. Without effect if it knows one.
+    pub(crate) fn adopt_split(&mut self, shard: ShardId, at: u64, into: [ShardId; 2]) {
+        if self.split_of(shard).is_none() {
+            self.splits.push(Split {
+                shard,
+                at,
+                into,
+                began_ms: 0,
+                progress: Progress::Urgent,
+            });
+        }
+    }
+
+    /// For recovery: gives a shard its range back, with its split in progress. Splits of its children are forgotten.
+    pub(crate) fn reopen_split(&mut self, shard: ShardId) {
+        let Some(halves) = self.halves(shard) else { return };
+        for half in halves {
+            self.reopen_split(half);
+            self.splits.retain(|split| split.shard != half);
+        }
+        let (set, place) = self
+            .place_of(halves[0])
+            .expect("a child without a split owns its range: M1");
+        let ranges = &mut self.ranges[set as usize];
+        ranges[place].1 = shard;
+        ranges.remove(place + 1);
+        let splits = self.splits.iter_mut().filter(|split| split.shard == shard);
+        splits.for_each(|split| split.progress = Progress::Urgent);
+    }
+
     /// Where the range of a shard stands in its set.
     fn place_of(&self, shard: ShardId) -> Option<(ShardSet, usize)> {
         let place = |set: ShardSet| {

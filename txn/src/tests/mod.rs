@@ -10,6 +10,7 @@ mod isolation;
 mod lock_limits;
 mod past;
 mod paths;
+mod planned;
 mod recovery;
 mod remote;
 mod replicas;
@@ -147,14 +148,25 @@ async fn open_when_free(directory: &std::path::Path) -> Arc<Node> {
 }
 
 fn copy_directory(from: &std::path::Path, to: &std::path::Path) {
-    for entry in std::fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
+    let mut entries: Vec<_> = std::fs::read_dir(from).unwrap().map(Result::unwrap).collect();
+    // The watermark and the manifest say how long other files must be, and those may still grow.
+    entries.sort_by_key(|entry| {
+        let name = entry.file_name();
+        name != "SYNCED" && !name.to_string_lossy().starts_with("MANIFEST")
+    });
+    for entry in entries {
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             std::fs::create_dir_all(&target).unwrap();
             copy_directory(&entry.path(), &target);
         } else {
-            std::fs::copy(entry.path(), target).unwrap();
+            std::fs::copy(entry.path(), &target).unwrap();
+            // It is overwritten in place, so a copy can be torn.
+            while entry.file_name() == "SYNCED"
+                && std::fs::read(&target).unwrap() != std::fs::read(entry.path()).unwrap()
+            {
+                std::fs::copy(entry.path(), &target).unwrap();
+            }
         }
     }
 }

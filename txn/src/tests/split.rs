@@ -155,7 +155,14 @@ fn work(nodes: &[Arc<Node>], stop: &Arc<AtomicBool>) -> Vec<tokio::task::JoinHan
                 };
                 match ended {
                     Ok(()) => done += 1,
-                    Err(error) => assert!(error.is_retryable(), "{error:?}"),
+                    Err(error) => {
+                        // Transfers lock in any order. In a cluster a busy machine may cause an election; a split aborts nobody.
+                        let may_have_elected = !node.peers().is_empty() && error.is_retryable();
+                        assert!(
+                            may_have_elected || matches!(error, TxnError::Deadlock { .. }),
+                            "{error:?}"
+                        );
+                    }
                 }
             }
             done
@@ -278,7 +285,7 @@ async fn what_is_read_or_locked_during_a_split_is_as_it_would_be_without() {
     reader.begin_statement(true).await.unwrap();
     let mut scan = reader.scan(TABLE, KeyRange::default(), false);
     let mut seen = scan.next().await.unwrap().unwrap().len();
-    // Somebody who sits on a lock for longer than a split waits, and somebody who waits for it.
+    // Somebody who sits on a lock for longer than a drain lasts, and somebody who waits for it.
     let holder = fixture.begin();
     add(&holder, on_shard[0], 1).await.unwrap();
     let waiter = {
@@ -290,9 +297,10 @@ async fn what_is_read_or_locked_during_a_split_is_as_it_would_be_without() {
         })
     };
     fixture.node.split_shard(shard).await.unwrap();
-    wait_for_shards(&fixture.node, 5).await;
+    super::planned::split_waits_for(&fixture.node, shard, holder.id()).await;
+    holder.commit().await.unwrap();
     waiter.await.unwrap().unwrap();
-    assert!(is_serialization(&holder.commit().await), "its lock fell with the shard");
+    wait_for_shards(&fixture.node, 5).await;
     while let Some(batch) = scan.next().await {
         seen += batch.unwrap().len();
     }
@@ -303,7 +311,7 @@ async fn what_is_read_or_locked_during_a_split_is_as_it_would_be_without() {
         assert_eq!(value_of(reader.get(TABLE, &key(name)).await.unwrap()), Some(1));
     }
     assert_eq!(super::names(&reader, KeyRange::default(), true).await.len(), many.len());
-    assert_eq!(fixture.value(on_shard[0]).await, Some(11));
+    assert_eq!(fixture.value(on_shard[0]).await, Some(12));
     drop(reader);
     fixture.check().await;
 }

@@ -22,3 +22,12 @@ pub(crate) fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.unwrap_or_default().as_millis() as u64
 }
+
+/// Microseconds since 1970.
+pub(crate) fn now_us() -> u64 {
+    if let Some(clock) = SIMULATED.get() {
+        return clock() * 1000;
+    }
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.unwrap_or_default().as_micros() as u64
+}

@@ -4,3 +4,4 @@ pub mod clock;
 pub(crate) mod closed;
 pub(crate) mod oracle;
 pub(crate) mod timestamps;
+pub(crate) mod wall;

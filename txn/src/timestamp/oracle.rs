@@ -4,6 +4,8 @@
 //! every earlier one of the node. None is handed out at or above the *bound*, which the meta group keeps durable ahead
 //! of the clock; a restart begins at the bound, hence above everything handed out before.
 //!
+//! The counter starts at the clock's microsecond ([`super::wall`]).
+//!
 //! Only the leader of the meta group draws from it; [`crate::timestamp::timestamps`] is where everybody asks.
 //!
 //! ```text
@@ -17,6 +19,9 @@
 //!  T1b  A draw returns more than every draw that returned before it was called.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use super::clock::now_us;
+use super::wall::{self, Ahead};
 
 /// Bits of a timestamp that count within one millisecond.
 pub(crate) const COUNTER_BITS: u32 = 20;
@@ -33,6 +38,7 @@ pub(crate) struct Oracle {
     last: AtomicU64,
     bound: AtomicU64,
     extending: AtomicBool,
+    ahead: Ahead,
 }
 
 /// The clock in milliseconds since 1970.
@@ -55,7 +61,22 @@ impl Oracle {
     /// So many timestamps in a row, above every one drawn before: the first of them. `None` if the lease is used up (the meta
     /// group does not answer).
     pub(crate) fn draw(&self, count: u32) -> Option<u64> {
-        self.draw_at(clock(), count)
+        let before_us = now_us();
+        let first = self.draw_at(wall::timestamp(before_us), count)?;
+        if wall::time_us(first) > before_us {
+            self.ahead.maybe_note(first + u64::from(count.max(1)) - 1, now_us());
+        }
+        Some(first)
+    }
+
+    /// Whether the bound is far enough ahead for timestamps to follow the clock.
+    pub(crate) fn follows_clock(&self) -> bool {
+        clock() + ((FOLLOW_MS + EXTEND_MS / 2) << COUNTER_BITS) < self.bound.load(Ordering::Acquire)
+    }
+
+    /// When timestamps that ran ahead of the clock were allocated.
+    pub(crate) fn ahead(&self) -> &Ahead {
+        &self.ahead
     }
 
     fn draw_at(&self, clock: u64, count: u32) -> Option<u64> {

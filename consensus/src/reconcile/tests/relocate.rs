@@ -1,7 +1,7 @@
 //! Replicas that people move: they go where they are told and stay there, and shares stay even.
 
 use super::world::World;
-use crate::reconcile::{Limits, Step, relocate};
+use crate::reconcile::{Limits, Step, plan, relocate};
 use crate::types::{GroupId, NodeId};
 
 const SHARDS: u64 = 4;
@@ -60,4 +60,29 @@ fn what_cannot_be_moved_is_refused_with_the_reason() {
     assert!(refusal(&three, 1, None, Some(2)).contains("has a replica on node 2"));
     assert!(refusal(&three, 0, Some(1), None).contains("meta group"));
     assert!(refusal(&three, 99, None, None).contains("no shard 99"));
+}
+
+#[test]
+fn a_move_that_waits_for_transactions_holds_up_no_other() {
+    let mut world = grown(3);
+    world.cluster.limits.moves_max = 1;
+    world.add(None);
+    let moved_shard = |step: &Step| match step {
+        Step::Begin(moved) if moved.group != GroupId::META => Some(moved.group),
+        _ => None,
+    };
+    let mut first = None;
+    for _ in 0..1000 {
+        let steps = plan(&world.cluster);
+        first = steps.iter().find_map(moved_shard);
+        steps.iter().for_each(|step| world.carry_out(step));
+        if first.is_some() {
+            break;
+        }
+        world.tick(1000);
+    }
+    let begun = |world: &World| plan(&world.cluster).iter().filter_map(moved_shard).count();
+    assert_eq!(begun(&world), 0);
+    world.cluster.postponed.insert(first.unwrap());
+    assert_eq!(begun(&world), 1);
 }

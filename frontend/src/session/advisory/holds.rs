@@ -103,6 +103,12 @@ impl Holds {
         given
     }
 
+    /// Whether a session holds a lock that outlasts its transaction.
+    pub fn has_lasting(&self, session: u32) -> bool {
+        let held = self.of_session.get(&session);
+        held.is_some_and(|held| held.locks.iter().any(|counted| counted.counts[0] > 0))
+    }
+
     /// Number of locks the session's transaction has taken.
     pub fn mark(&self, session: u32) -> usize {
         self.of_session

@@ -7,47 +7,52 @@
 //! ```
 //! They guard nothing of ours, so they live in memory: in the table of the home (`txn::Node::home_term`) and with the sessions
 //! that hold them. A new home asks all nodes what their sessions hold before it grants anything. They do take part in
-//! deadlocks: a session waits either here or for a lock of a transaction, and a cycle may lead through both, so whoever
-//! waits here has both kinds of edges looked at, when the wait begins and every second after (`deadlock_timeout`).
+//! deadlocks: a session waits either here or for a lock of a transaction, and a cycle may lead through both, so the
+//! home's one detector looks at both kinds of edges. A waiter is a suspended task, and is woken only when its turn has come.
 //!
 //! Invariants
 //!  A1  The home grants nothing before it knows what the sessions of all nodes hold that answer within `LOST_AFTER`.
 //!  A2  What a home grants after a node has told its successor what it holds is worth nothing there.
 //!  A3  A session that lost a lock (its node was silent for so long, and somebody else has the lock by now) is ended.
 
+mod detector;
+mod functions;
 mod holds;
 mod table;
 mod watch;
 
-use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::FutureExt;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use planner::system::AdvisoryLock;
 use planner::{SqlError, SqlResult, SqlState};
 use serde::{Deserialize, Serialize};
-use storage::Datum;
 use tokio::runtime::Handle;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use txn::SessionWait;
 
 use super::Services;
-use super::shared::Shared;
 use crate::peers::message::{Answer, Ask, HomeAsk};
 use holds::Holds;
 use table::Table;
 
+pub use functions::call;
 pub use table::{Hold, Key};
-pub use watch::start;
 
-/// How often a waiter looks for a deadlock.
+/// How often a waiter looks whether this node is still the home.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// After this time without an answer the sessions of a node count as ended.
 const LOST_AFTER: Duration = Duration::from_secs(5);
+
+/// Starts the node's tasks.
+pub fn start(services: &Arc<Services>) {
+    watch::start(services);
+    detector::start(services);
+}
 
 /// What is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +79,32 @@ pub enum Taken {
 pub struct Overview {
     /// Lines of `pg_locks`.
     pub locks: Vec<AdvisoryLock>,
-    /// Who waits for whom.
+    /// Who waits for whom next, for nodes that do not derive it from `locks`.
     pub waits: Vec<SessionWait>,
+}
+
+impl Overview {
+    /// The sessions that a session waits for: holders, and waiters before it, in a mode that conflicts.
+    pub fn blockers(&self, session: u32) -> Vec<u32> {
+        let Some(at) = self
+            .locks
+            .iter()
+            .position(|lock| lock.session == session && !lock.granted)
+        else {
+            return Vec::new();
+        };
+        let wanted = &self.locks[at];
+        let key = |lock: &AdvisoryLock| (lock.class, lock.object, lock.parts);
+        // The holders of a key are listed before its queue.
+        let before = self.locks[..at].iter();
+        let before = before.filter(|lock| key(lock) == key(wanted) && lock.database == wanted.database);
+        let is_holder = before.clone().any(|lock| lock.session == session);
+        let conflicting = before.filter(|lock| lock.session != session && !(lock.is_shared && wanted.is_shared));
+        conflicting
+            .filter(|lock| lock.granted || !is_holder)
+            .map(|lock| lock.session)
+            .collect()
+    }
 }
 
 /// The advisory locks of a node.
@@ -89,6 +118,8 @@ pub struct Advisory {
     /// The term the table is of.
     table_term: AtomicU64,
     collecting: tokio::sync::Mutex<()>,
+    /// Tells the detector of a new waiter.
+    has_new_waiter: Arc<Notify>,
 }
 
 /// A place in a queue of the table, given up when dropped.
@@ -184,6 +215,11 @@ impl Advisory {
         }
     }
 
+    /// Whether a session holds a lock that a rollback does not give back.
+    pub fn has_lasting(&self, session: u32) -> bool {
+        self.holds.lock().has_lasting(session)
+    }
+
     /// Number of locks the session's transaction has taken.
     pub fn mark(&self, session: u32) -> usize {
         self.holds.lock().mark(session)
@@ -273,7 +309,7 @@ impl Advisory {
     /// Takes a lock for a session of any node.
     pub async fn take_as_home(&self, services: &Arc<Services>, hold: &Hold, waits: bool) -> Option<Taken> {
         let term = self.begin_home(services).await?;
-        let wake = {
+        let signal = {
             let mut table = self.table.lock();
             if table.try_take(hold) {
                 return Some(Taken::Granted(term));
@@ -284,17 +320,18 @@ impl Advisory {
             table.queue(hold)
         };
         let _turn = Turn { advisory: self, hold };
+        self.has_new_waiter.notify_one();
         loop {
-            if let Some(blocker) = self.deadlock(services, hold.session).await {
-                return Some(Taken::Deadlock(blocker));
-            }
             // A new table does not wake who waited in the old one.
-            let _ = tokio::time::timeout(LOOK_AGAIN, wake.notified()).await;
+            let _ = tokio::time::timeout(LOOK_AGAIN, signal.wake.notified()).await;
             if services.planner.node.home_term() != Some(term) {
                 return None;
             }
             if self.table.lock().try_take(hold) {
                 return Some(Taken::Granted(term));
+            }
+            if let Some(blocker) = signal.deadlock.get() {
+                return Some(Taken::Deadlock(*blocker));
             }
         }
     }
@@ -319,112 +356,4 @@ impl Advisory {
             waits: table.waits(),
         })
     }
-
-    /// Whom a session waits for, if it waits for itself through others: here, or for locks of transactions.
-    async fn deadlock(&self, services: &Services, session: u32) -> Option<u32> {
-        let mut waits = self.table.lock().waits();
-        // What is not waited for by anybody closes no cycle.
-        waits.extend(services.planner.node.waits().await.found);
-        let blockers = |waiter: u32| waits.iter().filter(move |wait| wait.waiter == waiter);
-        let (mut seen, mut open) = (Vec::new(), vec![session]);
-        while let Some(waiter) = open.pop() {
-            for wait in blockers(waiter) {
-                if wait.blocker == session {
-                    return blockers(session).next().map(|wait| wait.blocker);
-                }
-                if !seen.contains(&wait.blocker) {
-                    seen.push(wait.blocker);
-                    open.push(wait.blocker);
-                }
-            }
-        }
-        None
-    }
-}
-
-/// Answers one of the functions of this page; `None` for another function.
-///
-/// # Errors
-/// 57014 when cancelled or out of time, 55P03 after `lock_timeout`, 40P01 in a deadlock, 57P03 without a home.
-pub fn call(services: &Arc<Services>, shared: &Shared, function: &str, args: &[Datum]) -> Option<SqlResult<Datum>> {
-    let advisory = &services.registry.advisory;
-    let session = shared.identity.id;
-    if function == "pg_advisory_unlock_all" {
-        let given = advisory.holds.lock().give_all(session);
-        super::sequences::wait(advisory.give_back(services, given));
-        return Some(Ok(Datum::Null));
-    }
-    let (rest, is_try) = match function.strip_prefix("pg_try_advisory_") {
-        Some(rest) => (rest, true),
-        None => (function.strip_prefix("pg_advisory_")?, false),
-    };
-    let (rest, is_shared) = match rest.strip_suffix("_shared") {
-        Some(rest) => (rest, true),
-        None => (rest, false),
-    };
-    let place: table::Place = (shared.identity.database.as_str().into(), key(args)?);
-    let wish = Wish {
-        is_shared,
-        of_transaction: rest == "xact_lock",
-    };
-    Some(match (rest, is_try) {
-        ("unlock", false) => {
-            let given = advisory.holds.lock().give(session, &place, wish);
-            if given.is_none() {
-                let mode = if is_shared { "ShareLock" } else { "ExclusiveLock" };
-                shared.warn(SqlState::WARNING, format!("you don't own a lock of type {mode}"));
-            }
-            let is_given = given.is_some();
-            super::sequences::wait(advisory.give_back(services, given.flatten().into_iter().collect()));
-            Ok(Datum::Bool(is_given))
-        }
-        ("lock" | "xact_lock", is_try) => {
-            let taken = patiently(shared, advisory.take(services, (session, place), wish, !is_try));
-            // A function of type void gives an empty value, which is not NULL.
-            taken.map(|taken| if is_try { Datum::Bool(taken) } else { Datum::text("") })
-        }
-        _ => return None,
-    })
-}
-
-/// Waits on this thread until the work is done, or the statement must stop. Other tasks move to another thread meanwhile.
-fn patiently<T>(shared: &Shared, work: impl Future<Output = SqlResult<T>>) -> SqlResult<T> {
-    let mut work = pin!(work);
-    if let Some(result) = work.as_mut().now_or_never() {
-        return result;
-    }
-    let cancel = shared.cancel.lock().clone();
-    let statement_end = *shared.deadline.lock();
-    let patience_end = lock_timeout(shared).map(|timeout| Instant::now() + timeout);
-    let timeout = crate::connection::guard::timeout;
-    tokio::task::block_in_place(|| {
-        Handle::current().block_on(async {
-            tokio::select! {
-                biased;
-                result = work => result,
-                () = cancel.cancelled() => Err(cancelled("user request")),
-                () = timeout(statement_end) => Err(cancelled("statement timeout")),
-                () = timeout(patience_end) => Err(SqlError::new(
-                    SqlState::LOCK_NOT_AVAILABLE,
-                    "canceling statement due to lock timeout",
-                )),
-            }
-        })
-    })
-}
-
-fn key(args: &[Datum]) -> Option<Key> {
-    match args {
-        [Datum::Int8(key)] => Some(Key::One(*key)),
-        [Datum::Int4(class), Datum::Int4(object)] => Some(Key::Two(*class, *object)),
-        _ => None,
-    }
-}
-
-fn lock_timeout(shared: &Shared) -> Option<Duration> {
-    shared.settings.lock().current().timeouts.lock
-}
-
-fn cancelled(why: &str) -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, format!("canceling statement due to {why}"))
 }

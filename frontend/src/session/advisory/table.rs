@@ -5,7 +5,7 @@
 //!  - A waiter at the head of a queue conflicts with a holder; nobody passes a waiter, except who holds the key already.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use planner::system::AdvisoryLock;
 use serde::{Deserialize, Serialize};
@@ -58,6 +58,18 @@ mod place {
 #[derive(Default)]
 pub struct Table {
     locks: BTreeMap<Place, Lock>,
+    /// Waits that have begun.
+    ticket_count: u64,
+}
+
+/// How a waiter learns that its wait is over.
+pub struct Signal {
+    /// Which wait of the table it is.
+    pub ticket: u64,
+    /// Told when the key may be free for it, or `deadlock` is set.
+    pub wake: Notify,
+    /// Whom it waits for, once it is the victim of a deadlock.
+    pub deadlock: OnceLock<u32>,
 }
 
 #[derive(Default)]
@@ -76,7 +88,7 @@ struct Waiter {
     session: u32,
     is_shared: bool,
     ask: u64,
-    wake: Arc<Notify>,
+    signal: Arc<Signal>,
 }
 
 impl Lock {
@@ -101,27 +113,61 @@ impl Lock {
         self.is_free_for(session, is_shared) && !waits_for_queue
     }
 
-    /// Sessions that stand in the way of one.
-    fn blockers(&self, session: u32, is_shared: bool) -> impl Iterator<Item = u32> {
-        let holders = self
-            .holders
-            .iter()
-            .filter(move |holder| holder.session != session && !(holder.is_shared && is_shared))
-            .map(|holder| holder.session);
-        let is_held = self.is_held_by(session);
-        let ahead = self
-            .ahead_of(session)
-            .filter(move |waiter| !(is_held || waiter.is_shared && is_shared))
-            .map(|waiter| waiter.session);
-        holders.chain(ahead)
+    /// Who waits for whom next. All that a waiter has to let go first can be reached along these edges, of which there are about
+    /// as many as waiters: an exclusive waiter stands for everybody before it.
+    fn waits(&self, waits: &mut Vec<SessionWait>) {
+        let mut last_exclusive = None;
+        // Waiters since then: shared ones, and exclusive ones that hold the key already and so pass the queue.
+        let mut since: [Vec<u32>; 2] = Default::default();
+        for waiter in &self.queue {
+            let (session, is_holder) = (waiter.session, self.is_held_by(waiter.session));
+            let mut add = |blocker: u32| {
+                waits.push(SessionWait {
+                    waiter: session,
+                    blocker,
+                })
+            };
+            match last_exclusive.filter(|_| !is_holder) {
+                Some(exclusive) => add(exclusive),
+                None => {
+                    let conflicts =
+                        |holder: &&Holder| holder.session != session && !(holder.is_shared && waiter.is_shared);
+                    self.holders
+                        .iter()
+                        .filter(conflicts)
+                        .for_each(|holder| add(holder.session));
+                }
+            }
+            if !is_holder {
+                since[usize::from(waiter.is_shared)..]
+                    .iter()
+                    .flatten()
+                    .copied()
+                    .for_each(add);
+            }
+            if is_holder || waiter.is_shared {
+                since[usize::from(!waiter.is_shared)].push(session);
+            } else {
+                (last_exclusive, since) = (Some(session), Default::default());
+            }
+        }
     }
 
     fn is_unused(&self) -> bool {
         self.holders.is_empty() && self.queue.is_empty()
     }
 
+    /// Wakes those that may have the key now.
     fn wake(&self) {
-        self.queue.iter().for_each(|waiter| waiter.wake.notify_one());
+        let mut is_behind_exclusive = false;
+        for (position, waiter) in self.queue.iter().enumerate() {
+            let is_next =
+                position == 0 || (waiter.is_shared && !is_behind_exclusive) || self.is_held_by(waiter.session);
+            if is_next && self.is_free_for(waiter.session, waiter.is_shared) {
+                waiter.signal.wake.notify_one();
+            }
+            is_behind_exclusive |= !waiter.is_shared;
+        }
     }
 }
 
@@ -162,17 +208,22 @@ impl Table {
         }
     }
 
-    /// Stands in the queue of a key; woken when something there changed.
-    pub fn queue(&mut self, hold: &Hold) -> Arc<Notify> {
-        let wake = Arc::new(Notify::new());
+    /// Stands in the queue of a key.
+    pub fn queue(&mut self, hold: &Hold) -> Arc<Signal> {
+        self.ticket_count += 1;
+        let signal = Arc::new(Signal {
+            ticket: self.ticket_count,
+            wake: Notify::new(),
+            deadlock: OnceLock::new(),
+        });
         let lock = self.locks.entry(hold.place.clone()).or_default();
         lock.queue.push_back(Waiter {
             session: hold.session,
             is_shared: hold.is_shared,
             ask: hold.ask,
-            wake: wake.clone(),
+            signal: signal.clone(),
         });
-        wake
+        signal
     }
 
     /// Leaves the queue.
@@ -208,20 +259,19 @@ impl Table {
         self.locks.iter().flat_map(of_lock)
     }
 
-    /// Who waits for whom.
+    /// Who waits for whom next.
     pub fn waits(&self) -> Vec<SessionWait> {
-        let of_lock = |lock: &Lock| -> Vec<SessionWait> {
-            let of_waiter = |waiter: &Waiter| -> Vec<SessionWait> {
-                let blockers = lock.blockers(waiter.session, waiter.is_shared);
-                let wait = |blocker| SessionWait {
-                    waiter: waiter.session,
-                    blocker,
-                };
-                blockers.map(wait).collect()
-            };
-            lock.queue.iter().flat_map(of_waiter).collect()
-        };
-        self.locks.values().flat_map(of_lock).collect()
+        let mut waits = Vec::new();
+        self.locks.values().for_each(|lock| lock.waits(&mut waits));
+        waits
+    }
+
+    /// The waiting sessions, oldest first.
+    pub fn waiters(&self) -> Vec<(u32, Arc<Signal>)> {
+        let waiters = self.locks.values().flat_map(|lock| &lock.queue);
+        let mut waiters: Vec<_> = waiters.map(|waiter| (waiter.session, waiter.signal.clone())).collect();
+        waiters.sort_unstable_by_key(|(_, signal)| signal.ticket);
+        waiters
     }
 
     /// All locks, for `pg_locks`.

@@ -34,7 +34,7 @@ struct Known {
 }
 
 /// Starts the node's task.
-pub fn start(services: &Arc<Services>) {
+pub(super) fn start(services: &Arc<Services>) {
     let services = Arc::downgrade(services);
     tokio::spawn(async move {
         let mut known = Known::default();

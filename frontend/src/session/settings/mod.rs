@@ -7,6 +7,9 @@
 //! ```
 //! The three states are shared maps, so that a transaction that sets nothing copies nothing.
 
+mod describe;
+mod roles;
+mod setting;
 pub mod special;
 pub mod table;
 pub mod value;
@@ -15,11 +18,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use planner::catalog::Catalog;
 pub use planner::parse::command::Scope;
 use planner::types::Style;
 use planner::{SqlError, SqlResult, SqlState};
 use txn::Isolation;
 
+pub use roles::Roles;
 pub use table::{Context, Position, SETTINGS, Setting};
 
 /// Values that differ from the defaults.
@@ -28,6 +33,12 @@ pub struct Values {
     known: HashMap<Position, Arc<str>>,
     /// Settings with a dot in their name, which anybody may invent.
     custom: BTreeMap<String, Arc<str>>,
+    /// `role` and `session_authorization`, by OID.
+    pub roles: Roles,
+    /// Whether any of the settings that log statements or their durations is on.
+    pub logs_statements: bool,
+    /// What is left out of the statistics.
+    pub untracked: Untracked,
     /// Timeouts, read before every statement.
     pub timeouts: Timeouts,
     /// What values are printed by, parsed once per change.
@@ -36,6 +47,17 @@ pub struct Values {
     pub defaults: TransactionDefaults,
     /// cambium.read_staleness
     pub read_staleness: Option<Duration>,
+}
+
+/// What a session's settings leave out of the statistics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Untracked {
+    /// The counters of databases, tables and indexes.
+    pub counts: bool,
+    /// All statements.
+    pub statements: bool,
+    /// Statements other than queries and changes of data.
+    pub utility: bool,
 }
 
 /// How transactions begin that do not say it themselves.
@@ -80,6 +102,25 @@ pub struct Settings {
     base: Arc<Values>,
     begun: Option<Saved>,
     marks: Vec<Saved>,
+    /// The state before each operation that runs as an object's owner, innermost last.
+    before_owner: Vec<Saved>,
+    /// Where the values of `base` come from.
+    sources: HashMap<Position, Source>,
+}
+
+/// Where a session's first value of a setting comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The server's options.
+    Server,
+    /// ALTER DATABASE … SET
+    Database,
+    /// ALTER ROLE … SET
+    Role,
+    /// ALTER ROLE … IN DATABASE … SET
+    RoleInDatabase,
+    /// The startup packet.
+    Client,
 }
 
 #[derive(Clone, Debug)]
@@ -94,6 +135,14 @@ impl Values {
         self.known
             .get(&position)
             .map_or(SETTINGS[position].default, |value| value)
+    }
+
+    /// The kept form of a setting of the table.
+    ///
+    /// # Panics
+    /// If the table has no such setting.
+    pub fn named(&self, name: &str) -> &str {
+        self.get(position_of(name))
     }
 
     fn put(&mut self, position: Position, value: Option<Arc<str>>) {
@@ -124,10 +173,20 @@ impl Values {
         };
         self.read_staleness = read_staleness;
         let default = |name: &str| table::find(name).map_or("", |position| self.get(position));
+        let logs_statements = default("log_statement") != "none"
+            || default("log_duration") == "on"
+            || default("log_min_duration_statement") != "-1";
+        let untracked = Untracked {
+            counts: default("track_counts") == "off",
+            statements: default("pg_stat_statements.track") == "none" || default("compute_query_id") == "off",
+            utility: default("pg_stat_statements.track_utility") == "off",
+        };
         self.defaults = TransactionDefaults {
             isolation: isolation(default("default_transaction_isolation")),
             is_read_only: default("default_transaction_read_only") == "on",
         };
+        self.logs_statements = logs_statements;
+        self.untracked = untracked;
     }
 
     /// Everything that differs from the defaults and may change what a statement means, as a text.
@@ -143,6 +202,10 @@ impl Values {
         }
         text
     }
+}
+
+fn position_of(name: &str) -> Position {
+    table::find(name).expect("the server names only settings of its table")
 }
 
 /// An isolation level by its name.
@@ -174,7 +237,8 @@ impl Settings {
 
     /// Names and values SHOW ALL lists, custom ones last.
     pub fn show_all(&self) -> Vec<(String, String)> {
-        let known = SETTINGS.iter().enumerate().map(|(position, setting)| {
+        let listed = SETTINGS.iter().enumerate().filter(|(_, setting)| setting.is_listed);
+        let known = listed.map(|(position, setting)| {
             (
                 setting.name.to_owned(),
                 value::shown(setting, self.current.get(position)),
@@ -190,11 +254,33 @@ impl Settings {
             .collect()
     }
 
-    /// Sets a value (`None`: back to what RESET gives). Returns the setting's name as SHOW spells it.
+    /// Sets any setting as the current role; `None` is the value that RESET gives.
     ///
     /// # Errors
-    /// 42704 for an unknown name, 22023 for a bad value, 55P02 for what cannot change, 42501 without the right.
-    pub fn set(&mut self, name: &str, text: Option<&str>, scope: Scope, is_superuser: bool) -> SqlResult<()> {
+    /// 42704 for an unknown name, 22023 for a bad value, 55P02 for what cannot change, 42501 without the right, 0A000 for a
+    /// value that the server cannot honour.
+    pub fn assign(&mut self, name: &str, text: Option<&str>, scope: Scope, catalog: &Catalog) -> SqlResult<()> {
+        let is_superuser = catalog.is_superuser(self.current.roles.current());
+        self.assign_as(name, text, scope, catalog, is_superuser)
+    }
+
+    fn assign_as(
+        &mut self,
+        name: &str,
+        text: Option<&str>,
+        scope: Scope,
+        catalog: &Catalog,
+        is_superuser: bool,
+    ) -> SqlResult<()> {
+        match name.to_ascii_lowercase().as_str() {
+            "role" => self.set_role(text, scope, catalog),
+            "session_authorization" => self.set_authorization(text, scope, catalog),
+            _ => self.set(name, text, scope, is_superuser),
+        }
+    }
+
+    /// Sets anything but the two roles.
+    fn set(&mut self, name: &str, text: Option<&str>, scope: Scope, is_superuser: bool) -> SqlResult<()> {
         let Some(position) = table::find(name) else {
             return self.set_custom(name, text, scope);
         };
@@ -211,40 +297,40 @@ impl Settings {
     /// Sets what the server itself decides (user, database facts) as the value RESET returns to.
     pub fn set_base(&mut self, name: &str, text: &str) {
         if let Some(position) = table::find(name) {
-            for values in [&mut self.base, &mut self.current, &mut self.lasting] {
-                Arc::make_mut(values).put(position, Some(text.into()));
-            }
+            let text: Arc<str> = text.into();
+            self.change(Scope::Session, |values| values.put(position, Some(text.clone())));
+            self.base = self.lasting.clone();
+            self.sources.insert(position, Source::Server);
         }
     }
 
-    /// Sets what the client asked for in its startup packet: checked, and what RESET returns to.
+    /// Sets a value that the session starts with, and that RESET returns to.
     ///
     /// # Errors
-    /// As [`set`](Self::set).
-    pub fn set_startup(&mut self, name: &str, text: &str, is_superuser: bool) -> SqlResult<()> {
-        self.set(name, Some(text), Scope::Session, is_superuser)?;
+    /// As [`assign`](Self::assign).
+    pub fn set_startup(&mut self, name: &str, text: &str, source: Source, catalog: &Catalog) -> SqlResult<()> {
+        // The right to store a setting in the catalog was checked when it was stored.
+        let may_set_all = source != Source::Client || catalog.is_superuser(self.current.roles.authenticated);
+        self.assign_as(name, Some(text), Scope::Session, catalog, may_set_all)?;
         self.base = self.lasting.clone();
+        self.sources
+            .extend(table::find(name).map(|position| (position, source)));
         Ok(())
     }
 
-    /// RESET ALL
+    /// RESET ALL, which leaves the roles as they are.
     pub fn reset_all(&mut self) {
         let base = self.base.clone();
-        let keep = [
-            "transaction_isolation",
-            "transaction_read_only",
-            "transaction_deferrable",
-            "role",
-            "session_authorization",
-        ];
         self.change(Scope::Session, |values| {
-            let kept: Vec<_> = keep
-                .iter()
-                .filter_map(|name| table::find(name))
-                .filter_map(|position| values.known.get(&position).map(|value| (position, value.clone())))
-                .collect();
-            *values = (*base).clone();
-            values.known.extend(kept);
+            let old = std::mem::replace(values, Values::clone(&base));
+            values.roles = old.roles;
+            for position in roles::SHOWN_IN.map(position_of) {
+                values.put(position, old.known.get(&position).cloned());
+            }
+            // A custom setting stays defined once it was set.
+            for name in old.custom.into_keys() {
+                values.custom.entry(name).or_insert_with(|| "".into());
+            }
         });
     }
 
@@ -315,7 +401,7 @@ impl Settings {
             )
             .detail("Custom parameter names must be two or more simple identifiers separated by dots."));
         }
-        let text: Option<Arc<str>> = text.map(Into::into);
+        let text: Option<Arc<str>> = text.map(Into::into).or_else(|| self.base.custom.get(&name).cloned());
         self.change(scope, |values| {
             match &text {
                 Some(text) => values.custom.insert(name.clone(), text.clone()),

@@ -1,25 +1,29 @@
 //! Special: settings whose values need more than a kind — time zones, date styles, encodings, names.
 
+use planner::types::encoding::Encoding;
 use planner::types::zone::Zone;
 use planner::{SqlError, SqlResult, SqlState};
 
-use super::table::Setting;
+use super::table::{Effect, Setting};
 use super::value;
 
 /// Checks a value that its kind has accepted; returns the form to keep.
 ///
 /// # Errors
-/// 22023 with PostgreSQL's text.
+/// 22023 with PostgreSQL's text; 0A000 for a value that the server cannot honour.
 pub fn check(setting: &Setting, text: &str, current: &str) -> SqlResult<String> {
+    if let Effect::Only(values) = setting.effect
+        && !values.iter().any(|known| is_match(known, text))
+    {
+        return Err(refusal(setting, text));
+    }
     match setting.name {
         "TimeZone" => time_zone(text).ok_or_else(|| value::invalid_value(setting, text)),
         "DateStyle" => date_style(text, current).ok_or_else(|| value::invalid_value(setting, text)),
         "client_encoding" => encoding(setting, text),
-        // The lexers read strings as the standard does, and a setting that only pretends would change what they mean.
-        "standard_conforming_strings" if text == "off" => {
-            Err(SqlError::unsupported("standard_conforming_strings = off")
-                .hint("Write strings with backslash escapes as E'…'."))
-        }
+        // SHOW prints what the socket gets, and the kernel takes no more than this.
+        "tcp_keepalives_idle" | "tcp_keepalives_interval" => Ok(at_most(text, 32_767)),
+        "tcp_keepalives_count" => Ok(at_most(text, 127)),
         "application_name" => Ok(text
             .chars()
             .map(|c| if (' '..='~').contains(&c) { c } else { '?' })
@@ -27,6 +31,40 @@ pub fn check(setting: &Setting, text: &str, current: &str) -> SqlResult<String> 
             .collect()),
         _ => Ok(text.to_owned()),
     }
+}
+
+fn is_match(pattern: &str, text: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(prefix) => text.starts_with(prefix),
+        None => pattern == text,
+    }
+}
+
+/// The error for a value outside [`Effect::Only`]: PostgreSQL's own where it would refuse the value too.
+fn refusal(setting: &Setting, text: &str) -> SqlError {
+    let unsupported = SqlError::unsupported(format_args!("{} = {text}", setting.name));
+    match setting.name {
+        "default_tablespace" => {
+            value::invalid_value(setting, text).detail(format!("Tablespace \"{text}\" does not exist."))
+        }
+        "default_table_access_method" => {
+            value::invalid_value(setting, text).detail(format!("Table access method \"{text}\" does not exist."))
+        }
+        "temp_tablespaces" => SqlError::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("tablespace \"{text}\" does not exist"),
+        ),
+        "default_with_oids" => SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "tables declared WITH OIDS are not supported",
+        ),
+        "standard_conforming_strings" => unsupported.hint("Write strings with backslash escapes as E'…'."),
+        _ => unsupported.hint(format!("The server always works as with '{}'.", setting.default)),
+    }
+}
+
+fn at_most(number: &str, max: u32) -> String {
+    number.parse().map_or(max, |number: u32| number.min(max)).to_string()
 }
 
 /// A zone's name in its own spelling, or a fixed offset in POSIX form.
@@ -71,27 +109,10 @@ fn date_style(text: &str, current: &str) -> Option<String> {
     Some(format!("{style}, {order}"))
 }
 
-/// Text is UTF-8 throughout; SQL_ASCII asks for no conversion, which is the same thing.
+/// The canonical name of an encoding that can be converted.
 fn encoding(setting: &Setting, text: &str) -> SqlResult<String> {
-    let name: String = text
-        .chars()
-        .filter(char::is_ascii_alphanumeric)
-        .map(|c| c.to_ascii_uppercase())
-        .collect();
-    match name.as_str() {
-        "UTF8" | "UNICODE" => Ok("UTF8".into()),
-        "SQLASCII" => Ok("SQL_ASCII".into()),
-        "LATIN1" | "ISO88591" | "LATIN2" | "LATIN9" | "ISO885915" | "WIN1252" | "WIN1250" | "WIN1251" | "KOI8R"
-        | "EUCJP" | "SJIS" | "GBK" | "BIG5" | "EUCKR" | "GB18030" => Err(SqlError::new(
-            SqlState::FEATURE_NOT_SUPPORTED,
-            format!(
-                "conversion between {} and UTF8 is not supported",
-                text.to_ascii_uppercase()
-            ),
-        )
-        .hint("Set client_encoding to UTF8.")),
-        _ => Err(value::invalid_value(setting, text)),
-    }
+    let encoding = Encoding::from_name(text).ok_or_else(|| value::invalid_value(setting, text))?;
+    Ok(encoding.supported()?.name().to_owned())
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use super::permission::Need;
 use super::position::Source;
 use super::routine::Arguments;
 use super::scope::Scope;
+pub(super) use crate::depth::grow;
 
 /// Most columns of a row, as in PostgreSQL.
 pub(super) const TARGETS_MAX: usize = 1664;
@@ -32,6 +33,10 @@ pub struct Binder<'a> {
     columns: Vec<ColumnFacts>,
     /// Columns that only say whether an outer join found a row.
     pub(super) presence_columns: HashSet<ColumnId>,
+    /// Positions of the values of domains that a cast made plain values.
+    pub(super) casts_to_base: HashSet<u32>,
+    /// Parameters that are text only because they are fields of `ROW(…)`; a cast of the row may give them another type.
+    pub(super) row_parameters: HashSet<usize>,
     next_cte: u32,
     /// Query levels from the outermost to the innermost.
     pub(super) scopes: Vec<Scope>,
@@ -68,6 +73,10 @@ pub(super) struct ColumnFacts {
     pub name: Arc<str>,
     /// Table and attnum it is stored in, or zeros.
     pub origin: (u32, i16),
+    /// Type.
+    pub ty: Type,
+    /// The domain that its values are declared to be of.
+    pub domain: Option<u32>,
 }
 
 impl<'a> Binder<'a> {
@@ -84,6 +93,8 @@ impl<'a> Binder<'a> {
             parameters: hints.collect(),
             columns: Vec::new(),
             presence_columns: HashSet::new(),
+            casts_to_base: HashSet::new(),
+            row_parameters: HashSet::new(),
             next_cte: 0,
             scopes: Vec::new(),
             ctes: Vec::new(),
@@ -97,12 +108,6 @@ impl<'a> Binder<'a> {
             meanings: None,
             inlining: Vec::new(),
         }
-    }
-
-    /// Leaves the calls of a function as they are, to be found.
-    pub fn keeping(mut self, routine: u32) -> Self {
-        self.inlining.push(routine);
-        self
     }
 
     /// Reads with the rights of a view's owner.
@@ -176,6 +181,8 @@ impl<'a> Binder<'a> {
             table: table.cloned(),
             name: name.into(),
             origin,
+            ty,
+            domain: None,
         });
         OutputColumn {
             id,
@@ -192,6 +199,11 @@ impl<'a> Binder<'a> {
     /// Remembers where a column's values come from.
     pub(super) fn set_origin(&mut self, id: ColumnId, origin: (u32, i16)) {
         self.columns[id.0 as usize].origin = origin;
+    }
+
+    /// Remembers the domain of a column's values.
+    pub(super) fn set_domain(&mut self, id: ColumnId, domain: Option<u32>) {
+        self.columns[id.0 as usize].domain = domain;
     }
 
     pub(super) fn new_cte(&mut self) -> CteId {
@@ -216,11 +228,6 @@ impl<'a> Binder<'a> {
         self.scopes.truncate(depth - 1);
         result
     }
-}
-
-/// Runs a step of a deep recursion on a stack that grows when it is short.
-pub(super) fn grow<T>(f: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(256 * 1024, 4 * 1024 * 1024, f)
 }
 
 impl Binder<'_> {

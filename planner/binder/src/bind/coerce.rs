@@ -68,7 +68,8 @@ fn find_path(source: u32, target: u32, context: CastContext) -> Option<Path> {
             CastMethod::Binary | CastMethod::Text => Path::Text,
         });
     }
-    let elements = (types::element_of(source), types::element_of(target));
+    let from = types::element_of(source).or_else(|| types::vector_element(source));
+    let elements = (from, types::element_of(target));
     if let (Some(from), Some(to)) = elements
         && find_path(from, to, context).is_some()
     {
@@ -165,7 +166,7 @@ impl Binder<'_> {
     }
 
     /// Converts to the type without its modifier (except where reading a literal needs it).
-    pub(super) fn coerce_type(&mut self, mut expr: Expr, target: Type, context: CastContext) -> SqlResult<Expr> {
+    pub(super) fn coerce_type(&mut self, expr: Expr, target: Type, context: CastContext) -> SqlResult<Expr> {
         let source = expr.ty.oid;
         if source == target.oid {
             return Ok(expr);
@@ -178,15 +179,16 @@ impl Binder<'_> {
             };
         }
         if source == oid::UNKNOWN {
-            return self.coerce_unknown(expr, target);
+            let typed = self.coerce_unknown(expr, target)?;
+            self.mean_literal(&typed);
+            return Ok(typed);
         }
         let position = expr.position;
         let ty = Type::new(target.oid);
         match find_path(source, target.oid, context) {
             Some(Path::Relabel) => {
                 // A relabelled varchar(3) is a plain text.
-                expr.ty = ty;
-                Ok(expr)
+                Ok(expr.relabelled(ty))
             }
             Some(Path::Function(function)) => {
                 let mut args = vec![expr];
@@ -213,14 +215,7 @@ impl Binder<'_> {
         }
     }
 
-    fn coerce_array(
-        &mut self,
-        mut expr: Expr,
-        from: u32,
-        to: u32,
-        target: Type,
-        context: CastContext,
-    ) -> SqlResult<Expr> {
+    fn coerce_array(&mut self, expr: Expr, from: u32, to: u32, target: Type, context: CastContext) -> SqlResult<Expr> {
         let position = expr.position;
         let ty = Type::new(target.oid);
         // The elements of a constructor are converted where they stand.
@@ -237,8 +232,7 @@ impl Binder<'_> {
             });
         }
         if matches!(find_path(from, to, context), Some(Path::Relabel)) {
-            expr.ty = ty;
-            return Ok(expr);
+            return Ok(expr.relabelled(ty));
         }
         let placeholder = Expr {
             kind: ExprKind::Placeholder,
@@ -266,8 +260,15 @@ impl Binder<'_> {
             return Err(self.cannot_cast(expr.ty, target, position));
         };
         let types: Vec<Type> = relation.live_columns().map(|(_, column)| column.ty).collect();
+        let domains = relation.live_columns().map(|(_, column)| column.domain);
         let ExprKind::Row(fields) = expr.kind else {
-            if expr.ty.oid == oid::RECORD {
+            // A record that is not written out is not converted, so its fields must have the right types already.
+            let fits =
+                |((_, field), ty): (&(String, Type), &Type)| field == ty || (field.oid == ty.oid && ty.modifier < 0);
+            let has_types = self
+                .fields_of(expr.ty)
+                .is_some_and(|fields| fields.len() == types.len() && fields.iter().zip(&types).all(fits));
+            if expr.ty.oid == oid::RECORD && (has_types || matches!(expr.kind, ExprKind::Literal(Datum::Null))) {
                 expr.ty = Type::new(target.oid);
                 return Ok(expr);
             }
@@ -282,10 +283,16 @@ impl Binder<'_> {
             return Err(self.cannot_cast(Type::RECORD, target, position).detail(detail));
         }
         let mut converted = Vec::with_capacity(fields.len());
-        for (i, (field, ty)) in fields.into_iter().zip(types).enumerate() {
+        for (i, ((mut field, ty), domain)) in fields.into_iter().zip(types).zip(domains).enumerate() {
+            if let ExprKind::Parameter(index) = field.kind
+                && self.row_parameters.remove(&index)
+            {
+                self.set_parameter(index, ty);
+                field.ty = Type::new(ty.oid);
+            }
             let source = field.ty;
             match self.try_coerce(field, ty, context)? {
-                Some(field) => converted.push(field),
+                Some(field) => converted.push(crate::domain::checked(field, domain)),
                 None => {
                     let (source, wanted) = (self.type_name(source), self.type_name(ty));
                     return Err(self

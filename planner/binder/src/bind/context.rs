@@ -19,6 +19,8 @@ pub(super) enum Context {
     Offset,
     Returning,
     Values,
+    /// The VALUES of an INSERT with one row.
+    InsertRow,
     UpdateSource,
     MergeWhen,
     WindowPartition,
@@ -49,7 +51,7 @@ impl Context {
             Context::Limit => "LIMIT",
             Context::Offset => "OFFSET",
             Context::Returning => "RETURNING",
-            Context::Values => "VALUES",
+            Context::Values | Context::InsertRow => "VALUES",
             Context::UpdateSource => "UPDATE",
             Context::MergeWhen => "MERGE WHEN conditions",
             Context::WindowPartition => "window definitions",
@@ -86,8 +88,20 @@ impl Context {
     pub(super) fn allows_sets(self) -> bool {
         matches!(
             self,
-            Context::SelectTarget | Context::OrderBy | Context::GroupBy | Context::DistinctOn | Context::FromFunction
+            Context::SelectTarget
+                | Context::OrderBy
+                | Context::GroupBy
+                | Context::DistinctOn
+                | Context::FromFunction
+                | Context::InsertRow
+                | Context::WindowPartition
+                | Context::WindowOrder
         )
+    }
+
+    /// Whether a key here may refer to an entry of the select list by repeating it.
+    pub(super) fn repeats_targets(self) -> bool {
+        matches!(self, Context::OrderBy | Context::GroupBy | Context::DistinctOn)
     }
 
     /// Whether subqueries may stand here.

@@ -1,15 +1,15 @@
 //! WITH: common table expressions, recursive and data-modifying ones.
 
 use std::collections::HashSet;
-use std::ops::ControlFlow;
 
 use sqlparser::ast as sql;
 
 use crate::bound::{Cte, CteId, OutputColumn, Query, RecursiveTerm, Rel};
-use crate::types::oid;
+use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
+use super::recursion::References;
 use super::traversal::{self, Clauses, WithItem};
 
 /// A WITH item in reach.
@@ -17,9 +17,9 @@ use super::traversal::{self, Clauses, WithItem};
 pub(super) struct CteEntry {
     pub name: String,
     pub id: CteId,
-    pub columns: Vec<(String, Type, (u32, i16))>,
-    /// Not bound yet: a forward reference without RECURSIVE.
-    pub pending: bool,
+    pub columns: Vec<OutputColumn>,
+    /// Its own recursive term is being bound.
+    pub is_working_table: bool,
     /// A data-modifying statement without RETURNING has no rows to read.
     pub no_rows: bool,
 }
@@ -44,11 +44,13 @@ impl Binder<'_> {
         } else {
             (0..items.len()).collect()
         };
-        let mut bound: Vec<Option<Cte>> = items.iter().map(|_| None).collect();
+        // Each item comes after those that it reads.
+        let mut bound = Vec::with_capacity(items.len());
         for index in order {
-            bound[index] = Some(self.bind_cte(items[index], with.recursive)?);
+            let cte = self.bind_cte(items[index], with.recursive, &mut bound)?;
+            bound.push(cte);
         }
-        Ok(bound.into_iter().flatten().collect())
+        Ok(bound)
     }
 
     /// The order in which recursive items can be bound: each after those it refers to.
@@ -56,7 +58,7 @@ impl Binder<'_> {
         let uses: Vec<HashSet<usize>> = items
             .iter()
             .map(|item| {
-                let named = relations_in(&item.cte.query);
+                let named = References::of(&item.cte.query);
                 (0..items.len())
                     .filter(|&i| named.contains(&items[i].cte.alias.name.value))
                     .collect()
@@ -79,10 +81,16 @@ impl Binder<'_> {
         Ok(order)
     }
 
-    fn bind_cte(&mut self, WithItem { cte: item, clauses }: WithItem<'_>, recursive: bool) -> SqlResult<Cte> {
+    /// Binds one item. The items of a WITH inside a recursive one are added to `earlier`, where both terms can read them.
+    fn bind_cte(
+        &mut self,
+        WithItem { cte: item, clauses }: WithItem<'_>,
+        recursive: bool,
+        earlier: &mut Vec<Cte>,
+    ) -> SqlResult<Cte> {
         let name = item.alias.name.value.clone();
         let id = self.new_cte();
-        let self_referring = recursive && relations_in(&item.query).contains(&name);
+        let self_referring = recursive && References::of(&item.query).contains(&name);
         let modifying = matches!(
             *item.query.body,
             sql::SetExpr::Insert(_) | sql::SetExpr::Update(_) | sql::SetExpr::Delete(_)
@@ -100,6 +108,10 @@ impl Binder<'_> {
             )
             .at(self.at(item.alias.name.span)));
         }
+        if modifying && self_referring {
+            let message = format!("recursive query \"{name}\" must not contain data-modifying statements");
+            return Err(SqlError::new(SqlState::INVALID_RECURSION, message).at(self.at(item.alias.name.span)));
+        }
         if !self_referring && !clauses.is_empty() {
             return Err(
                 SqlError::new(SqlState::SYNTAX_ERROR, "WITH query is not recursive").at(self.at(item.alias.name.span))
@@ -107,7 +119,7 @@ impl Binder<'_> {
         }
         let is_in_cte = std::mem::replace(&mut self.is_in_cte, true);
         let bound = if self_referring {
-            self.bind_recursive(item, clauses, id)
+            self.bind_recursive(item, clauses, id, earlier)
         } else {
             self.bind_subquery(&item.query).map(|query| (query, None))
         };
@@ -132,15 +144,11 @@ impl Binder<'_> {
     }
 
     fn enter_cte(&mut self, name: &str, id: CteId, columns: &[OutputColumn], no_rows: bool) {
-        let columns = columns
-            .iter()
-            .map(|column| (column.name.clone(), column.ty, self.facts(column.id).origin))
-            .collect();
         self.ctes.push(CteEntry {
             name: name.to_owned(),
             id,
-            columns,
-            pending: false,
+            columns: columns.to_vec(),
+            is_working_table: false,
             no_rows,
         });
     }
@@ -173,6 +181,7 @@ impl Binder<'_> {
         item: &sql::Cte,
         clauses: Clauses<'_>,
         id: CteId,
+        earlier: &mut Vec<Cte>,
     ) -> SqlResult<(Query, Option<RecursiveTerm>)> {
         let name = &item.alias.name;
         let not_union = || {
@@ -185,8 +194,12 @@ impl Binder<'_> {
             )
             .at(self.at(name.span))
         };
-        let tail_present = item.query.order_by.is_some() || item.query.limit_clause.is_some();
-        let (left, all, right) = match &*item.query.body {
+        let mut union = &*item.query;
+        while let (sql::SetExpr::Query(inner), None) = (&*union.body, &union.with) {
+            self.check_no_tail(union)?;
+            union = inner;
+        }
+        let (left, all, right) = match &*union.body {
             sql::SetExpr::SetOperation {
                 left,
                 op: sql::SetOperator::Union,
@@ -195,44 +208,32 @@ impl Binder<'_> {
             } => (left, matches!(set_quantifier, sql::SetQuantifier::All), right),
             _ => return Err(not_union()),
         };
-        let recursion = |message: String| SqlError::new(SqlState::INVALID_RECURSION, message);
-        if body_relations(left).contains(&name.value) {
-            return Err(recursion(format!(
-                "recursive reference to query \"{}\" must not appear within its non-recursive term",
-                name.value
-            ))
-            .at(self.at(name.span)));
-        }
-        if tail_present {
-            let clause = if item.query.order_by.is_some() {
-                "ORDER BY"
-            } else {
-                "LIMIT"
-            };
-            return Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!("{clause} in a recursive query is not implemented"),
-            ));
-        }
-        // WITH inside the item is in reach of both terms.
+        self.check_no_tail(union)?;
+        self.check_self_references(&name.value, union.with.as_ref(), [left, right])?;
         let mark = self.ctes.len();
-        let inner = match &item.query.with {
-            Some(with) => self.bind_with(with)?,
-            None => vec![],
-        };
+        if let Some(with) = &union.with {
+            earlier.extend(self.bind_with(with)?);
+        }
         let result = self.bind_terms((item, clauses), id, left, all, right);
         self.ctes.truncate(mark);
-        let (mut query, term) = result?;
-        if !inner.is_empty() {
-            let body = std::mem::replace(&mut query.rel, Rel::OneRow);
-            query.rel = Rel::With {
-                ctes: inner,
-                body: Box::new(body),
-            };
-        }
+        let (query, term) = result?;
         let columns = self.cte_columns(item, &query)?;
         self.enter_cte(&name.value, id, &columns, false);
         Ok((query, Some(term)))
+    }
+
+    /// 0A000 for a clause after the UNION of a recursive item.
+    fn check_no_tail(&self, query: &sql::Query) -> SqlResult<()> {
+        let tail = self.read_tail(query)?;
+        let (clause, expr) = match (tail.order_by.first(), tail.offset, tail.limit) {
+            (Some(key), ..) => ("ORDER BY", Some(&key.expr)),
+            (_, Some(offset), _) => ("OFFSET", Some(offset)),
+            (_, _, Some(limit)) => ("LIMIT", Some(limit)),
+            _ if !tail.locks.is_empty() => ("FOR UPDATE/SHARE", None),
+            _ => return Ok(()),
+        };
+        let message = format!("{clause} in a recursive query is not implemented");
+        Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(expr.and_then(|expr| self.start(expr))))
     }
 
     fn bind_terms(
@@ -258,6 +259,9 @@ impl Binder<'_> {
         };
         let columns = self.cte_columns(item, &left)?;
         self.enter_cte(&item.alias.name.value, id, &columns, false);
+        if let Some(entry) = self.ctes.last_mut() {
+            entry.is_working_table = true;
+        }
         let mut right_query = self.bind_query_with(&as_query(right), true)?;
         if right_query.columns.len() != own_count {
             return Err(SqlError::new(
@@ -268,18 +272,27 @@ impl Binder<'_> {
         let mut types = Vec::with_capacity(left.columns.len());
         for (index, (column, other)) in left.columns.iter().zip(&right_query.columns).enumerate() {
             let overall = self.common_type(&[(column.ty, None), (other.ty, None)], "UNION")?;
-            if overall.oid != column.ty.oid && other.ty.oid != oid::UNKNOWN {
+            let has_modifier =
+                column.ty.modifier >= 0 && !types::is_row(column.ty.oid) && column.ty.oid != oid::RECORD_ARRAY;
+            let loses_modifier = has_modifier && overall.modifier != column.ty.modifier && self.checks_recursion();
+            if (overall.oid != column.ty.oid || loses_modifier) && other.ty.oid != oid::UNKNOWN {
+                let own = if has_modifier {
+                    types::format_type(column.ty)
+                } else {
+                    self.type_name(column.ty)
+                };
                 return Err(SqlError::new(
                     SqlState::DATATYPE_MISMATCH,
                     format!(
                         "recursive query \"{}\" column {} has type {} in non-recursive term but type {} overall",
                         item.alias.name.value,
                         index + 1,
-                        self.type_name(column.ty),
+                        own,
                         self.type_name(overall)
                     ),
                 )
-                .hint("Cast the output of the non-recursive term to the correct type."));
+                .hint("Cast the output of the non-recursive term to the correct type.")
+                .at(self.target_position(first, index)));
             }
             types.push(Type::new(column.ty.oid));
         }
@@ -302,21 +315,19 @@ impl Binder<'_> {
 
     /// The WITH item a name means.
     pub(super) fn find_cte(&self, name: &str) -> Option<CteEntry> {
-        self.ctes
-            .iter()
-            .rev()
-            .find(|entry| entry.name == name && !entry.pending)
-            .cloned()
+        self.ctes.iter().rev().find(|entry| entry.name == name).cloned()
     }
 
     /// A reference to a WITH item: fresh columns of it.
     pub(super) fn reference_cte(&mut self, entry: &CteEntry, alias: &std::sync::Arc<str>) -> (Rel, Vec<OutputColumn>) {
         *self.cte_references.entry(entry.id.0).or_default() += 1;
-        let columns: Vec<OutputColumn> = entry
-            .columns
-            .iter()
-            .map(|(name, ty, origin)| self.new_column_of(Some(alias), name, *ty, *origin))
-            .collect();
+        self.scope().reads_working_table |= entry.is_working_table;
+        let mut columns = Vec::with_capacity(entry.columns.len());
+        for source in &entry.columns {
+            let column = self.new_column_of(Some(alias), &source.name, source.ty, self.facts(source.id).origin);
+            self.set_domain(column.id, self.domain_of_column(source.id));
+            columns.push(column);
+        }
         (
             Rel::CteRef {
                 cte: entry.id,
@@ -364,22 +375,4 @@ fn as_query(body: &sql::SetExpr) -> sql::Query {
         format_clause: None,
         pipe_operators: vec![],
     }
-}
-
-/// Unqualified table names in a query.
-fn relations_in(query: &sql::Query) -> HashSet<String> {
-    let mut names = HashSet::new();
-    let _ = sql::visit_relations(query, |name| {
-        if let [part] = name.0.as_slice()
-            && let Some(ident) = part.as_ident()
-        {
-            names.insert(ident.value.clone());
-        }
-        ControlFlow::<()>::Continue(())
-    });
-    names
-}
-
-fn body_relations(body: &sql::SetExpr) -> HashSet<String> {
-    relations_in(&as_query(body))
 }

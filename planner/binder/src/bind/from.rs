@@ -33,6 +33,7 @@ impl Binder<'_> {
     pub(super) fn bind_from(&mut self, list: &[sql::TableWithJoins]) -> SqlResult<Rel> {
         let mut rel: Option<Rel> = None;
         let base = self.scope().items.len();
+        crate::depth::Depth::of_chain(list.iter().map(|table| 1 + table.joins.len()).sum()).check()?;
         for table in list {
             let first_new = self.next_column_id();
             let source = self.bind_joined(table)?;
@@ -95,6 +96,9 @@ impl Binder<'_> {
 
     /// Binds one table, subquery, function or join in parentheses.
     pub(super) fn bind_factor(&mut self, factor: &TableFactor) -> SqlResult<Source> {
+        if let Some(source) = self.bind_expression_table(factor)? {
+            return Ok(source);
+        }
         match factor {
             TableFactor::Table {
                 name,
@@ -141,12 +145,16 @@ impl Binder<'_> {
                 with_ordinality,
                 ..
             } => {
-                // unnest of several arrays is one function for each, side by side.
+                // unnest of several arrays is one function for each, side by side, and always the built-in one.
+                let name = match array_exprs.len() {
+                    1 => &["unnest"][..],
+                    _ => &["pg_catalog", "unnest"],
+                };
                 let calls: Vec<sql::Function> = array_exprs
                     .iter()
                     .map(|array| {
                         function_call(
-                            sql::ObjectName::from(vec![sql::Ident::new("unnest")]),
+                            sql::ObjectName::from(name.iter().map(|part| sql::Ident::new(*part)).collect::<Vec<_>>()),
                             vec![array.clone()],
                         )
                     })
@@ -185,7 +193,7 @@ impl Binder<'_> {
             for arg in args {
                 match arg {
                     FunctionArg::Unnamed(sql::FunctionArgExpr::Expr(sql::Expr::Function(function))) => {
-                        calls.push(function.clone());
+                        calls.extend(split_unnest(function));
                     }
                     other => {
                         return Err(SqlError::new(
@@ -337,6 +345,9 @@ impl Binder<'_> {
             RelationKind::Sequence => LockTarget::Other("a sequence"),
             _ => LockTarget::Other("a system relation"),
         };
+        for locked in target.scans() {
+            self.need_if_locked(relation, locked.row_key);
+        }
         self.add_lockable(shown, target);
         self.scope().items.push(item);
         let system = matches!(relation.kind, RelationKind::System | RelationKind::Sequence);
@@ -350,6 +361,7 @@ impl Binder<'_> {
         for (position, column) in relation.live_columns() {
             let origin = (relation.id, position as i16 + 1);
             let output = self.new_column_of(Some(shown), &column.name, column.ty, origin);
+            self.set_domain(output.id, column.domain);
             visible.push(ItemColumn {
                 name: column.name.as_str().into(),
                 expr: super::expr_column(&output),
@@ -646,7 +658,19 @@ impl Binder<'_> {
     }
 }
 
-fn function_call(name: sql::ObjectName, args: Vec<sql::Expr>) -> sql::Function {
+/// `unnest(a, b)` in ROWS FROM is `unnest(a), unnest(b)`.
+fn split_unnest(function: &sql::Function) -> Vec<sql::Function> {
+    let is_unnest = matches!(function.name.to_string().as_str(), "unnest" | "pg_catalog.\"unnest\"");
+    match super::expr::plain_args(function) {
+        Ok(arrays) if arrays.len() > 1 && is_unnest => {
+            let call = |array: &sql::Expr| function_call(function.name.clone(), vec![array.clone()]);
+            arrays.into_iter().map(call).collect()
+        }
+        _ => vec![function.clone()],
+    }
+}
+
+pub(super) fn function_call(name: sql::ObjectName, args: Vec<sql::Expr>) -> sql::Function {
     sql::Function {
         name,
         uses_odbc_syntax: false,

@@ -1,28 +1,30 @@
 //! GROUP BY: plain keys, GROUPING SETS, ROLLUP and CUBE, GROUPING(), and columns a primary key determines.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use sqlparser::ast as sql;
 
-use crate::bound::{Expr, ExprKind, FunctionCall, OutputColumn, Rel};
+use crate::bound::{Expr, ExprKind, OutputColumn, Rel, visit};
 use crate::functions;
+use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState};
 
 use super::Binder;
 use super::context::Context;
-use super::same::{same, same_value};
+use super::ordered_set::Calls;
+use super::projection::project;
+use super::same::same_value;
 use super::subst::Grouping;
 use super::target::Target;
 
 /// Most grouping sets, as in PostgreSQL.
 const SETS_MAX: usize = 4096;
 
-/// A set-returning call with its depth of nesting and its column.
-type SetCall = (usize, FunctionCall, OutputColumn);
-
-/// GROUP BY, bound: the expressions grouped by and the sets of them.
+/// GROUP BY, bound.
 pub(super) struct Groups {
-    pub exprs: Vec<Expr>,
+    /// The entries of the select list that are grouped by. Two with the same expression are two keys.
+    pub keys: Vec<usize>,
+    /// The grouping sets, as positions in `keys`.
     pub sets: Vec<Vec<usize>>,
 }
 
@@ -44,11 +46,15 @@ impl Binder<'_> {
             return Ok(None);
         }
         let mut groups = Groups {
-            exprs: vec![],
+            keys: vec![],
             sets: vec![vec![]],
         };
-        for item in items {
-            let sets = self.bind_group_item(item, targets, &mut groups.exprs)?;
+        let is_distinct = Marker::DistinctSets.is_expr(&items[0]);
+        for item in &items[usize::from(is_distinct)..] {
+            let sets = self.bind_group_item(item, targets, &mut groups.keys)?;
+            if groups.sets.len() * sets.len() > SETS_MAX {
+                return Err(too_many_sets());
+            }
             // Items multiply: every set of one with every set of the others.
             let mut product = Vec::with_capacity(groups.sets.len() * sets.len());
             for left in &groups.sets {
@@ -58,13 +64,13 @@ impl Binder<'_> {
                     product.push(set);
                 }
             }
-            if product.len() > SETS_MAX {
-                return Err(SqlError::new(
-                    SqlState::STATEMENT_TOO_COMPLEX,
-                    format!("too many grouping sets present (maximum {SETS_MAX})"),
-                ));
-            }
             groups.sets = product;
+        }
+        if is_distinct {
+            let mut seen = HashSet::new();
+            groups
+                .sets
+                .retain(|set| seen.insert(set.iter().copied().collect::<BTreeSet<usize>>()));
         }
         Ok(Some(groups))
     }
@@ -74,23 +80,24 @@ impl Binder<'_> {
         &mut self,
         item: &sql::Expr,
         targets: &mut Vec<Target>,
-        exprs: &mut Vec<Expr>,
+        entries: &mut Vec<usize>,
     ) -> SqlResult<Vec<Vec<usize>>> {
         match item {
             sql::Expr::GroupingSets(sets) => {
                 let mut all = Vec::new();
                 for set in sets {
-                    match set.as_slice() {
-                        [nested @ (sql::Expr::GroupingSets(_) | sql::Expr::Rollup(_) | sql::Expr::Cube(_))] => {
-                            all.extend(self.bind_group_item(nested, targets, exprs)?);
-                        }
-                        plain => all.push(self.bind_group_list(plain, targets, exprs)?),
+                    match nested_item(set) {
+                        Some(nested) => all.extend(self.bind_group_item(&nested, targets, entries)?),
+                        None => all.push(self.bind_group_list(set, targets, entries)?),
+                    }
+                    if all.len() > SETS_MAX {
+                        return Err(too_many_sets());
                     }
                 }
                 Ok(all)
             }
             sql::Expr::Rollup(parts) => {
-                let parts = self.bind_group_parts(parts, targets, exprs)?;
+                let parts = self.bind_group_parts(parts, targets, entries)?;
                 Ok((0..=parts.len()).rev().map(|length| union(&parts[..length])).collect())
             }
             sql::Expr::Cube(parts) => {
@@ -100,7 +107,7 @@ impl Binder<'_> {
                             .at(self.start(item)),
                     );
                 }
-                let parts = self.bind_group_parts(parts, targets, exprs)?;
+                let parts = self.bind_group_parts(parts, targets, entries)?;
                 let masks = (0..1usize << parts.len()).rev();
                 let pick = |mask: usize| -> Vec<Vec<usize>> {
                     let chosen = parts
@@ -112,8 +119,8 @@ impl Binder<'_> {
                 Ok(masks.map(|mask| union(&pick(mask))).collect())
             }
             // `(a, b)` groups by a and b, `()` by nothing.
-            sql::Expr::Tuple(items) => Ok(vec![self.bind_group_list(items, targets, exprs)?]),
-            other => Ok(vec![vec![self.bind_group_key(other, targets, exprs)?]]),
+            sql::Expr::Tuple(items) => Ok(vec![self.bind_group_list(items, targets, entries)?]),
+            other => Ok(vec![vec![self.bind_group_key(other, targets, entries)?]]),
         }
     }
 
@@ -121,11 +128,11 @@ impl Binder<'_> {
         &mut self,
         parts: &[Vec<sql::Expr>],
         targets: &mut Vec<Target>,
-        exprs: &mut Vec<Expr>,
+        entries: &mut Vec<usize>,
     ) -> SqlResult<Vec<Vec<usize>>> {
         parts
             .iter()
-            .map(|part| self.bind_group_list(part, targets, exprs))
+            .map(|part| self.bind_group_list(part, targets, entries))
             .collect()
     }
 
@@ -133,13 +140,13 @@ impl Binder<'_> {
         &mut self,
         items: &[sql::Expr],
         targets: &mut Vec<Target>,
-        exprs: &mut Vec<Expr>,
+        entries: &mut Vec<usize>,
     ) -> SqlResult<Vec<usize>> {
         let mut set = Vec::with_capacity(items.len());
         for item in items {
             let keys = match item {
-                sql::Expr::Tuple(inner) => self.bind_group_list(inner, targets, exprs)?,
-                key => vec![self.bind_group_key(key, targets, exprs)?],
+                sql::Expr::Tuple(inner) => self.bind_group_list(inner, targets, entries)?,
+                key => vec![self.bind_group_key(key, targets, entries)?],
             };
             set.extend(keys.into_iter().filter(|key| !set.contains(key)).collect::<Vec<_>>());
         }
@@ -150,18 +157,18 @@ impl Binder<'_> {
         &mut self,
         key: &sql::Expr,
         targets: &mut Vec<Target>,
-        exprs: &mut Vec<Expr>,
+        entries: &mut Vec<usize>,
     ) -> SqlResult<usize> {
         let position = self.start(key);
         let index = self.find_target(targets, key, Context::GroupBy)?;
         let expr = self.unknown_to_text(targets[index].expr.clone())?;
         targets[index].expr = expr.clone();
         self.check_group_key(&expr, position)?;
-        if let Some(known) = exprs.iter().position(|known| same(known, &expr)) {
+        if let Some(known) = entries.iter().position(|known| *known == index) {
             return Ok(known);
         }
-        exprs.push(expr);
-        Ok(exprs.len() - 1)
+        entries.push(index);
+        Ok(entries.len() - 1)
     }
 
     fn check_group_key(&mut self, expr: &Expr, position: Option<u32>) -> SqlResult<()> {
@@ -172,6 +179,7 @@ impl Binder<'_> {
         crate::bound::visit::walk_expr(expr, &mut |part| {
             if let ExprKind::Column(id) = part.kind {
                 aggregate |= scope.aggregates.iter().any(|(column, _)| column.id == id);
+                aggregate |= scope.groupings.iter().any(|(column, ..)| column.id == id);
                 window |= scope.windows.iter().any(|(column, _)| column.id == id);
             }
         });
@@ -209,27 +217,24 @@ impl Binder<'_> {
         groups: Option<Groups>,
         targets: &mut [Target],
         having: &mut Option<Expr>,
-        key_columns: Vec<HashSet<u32>>,
     ) -> SqlResult<Rel> {
         let groups = groups.unwrap_or(Groups {
-            exprs: vec![],
+            keys: vec![],
             sets: vec![vec![]],
         });
-        let input = self.sets_below(input, &groups.exprs, targets);
-        let plain = groups.sets.len() == 1;
+        let exprs: Vec<Expr> = groups.keys.iter().map(|index| targets[*index].expr.clone()).collect();
+        let input = self.sets_below(input, exprs.iter());
         let level = self.level();
-        let mut columns = Vec::with_capacity(groups.exprs.len());
-        for expr in &groups.exprs {
+        let mut columns = Vec::with_capacity(exprs.len());
+        for expr in &exprs {
             let name = match expr.kind {
                 ExprKind::Column(id) => self.facts(id).name.to_string(),
                 _ => "?column?".to_owned(),
             };
-            let column = self.new_column(&name, expr.ty);
-            if let ExprKind::Column(id) = expr.kind {
-                let origin = self.facts(id).origin;
-                self.set_origin(column.id, origin);
-            }
-            columns.push(column);
+            columns.push(self.column_for(&name, expr));
+        }
+        for (index, column) in groups.keys.iter().zip(&columns) {
+            targets[*index].expr.kind = ExprKind::Column(column.id);
         }
         let scope = self.scope();
         let aggregates = std::mem::take(&mut scope.aggregates);
@@ -240,33 +245,40 @@ impl Binder<'_> {
         produced.extend(windows.iter().map(|(column, _)| column.id.0));
         produced.extend(sets.iter().map(|(_, _, column)| column.id.0));
         produced.extend(groupings.iter().map(|(column, ..)| column.id.0));
-        let keyed_columns = if plain {
-            determined_by_key(&groups.exprs, key_columns)
-        } else {
-            HashSet::new()
-        };
+        produced.extend(columns.iter().map(|column| column.id.0));
+        let is_in_all_sets = |at: &usize| groups.sets.iter().all(|set| set.contains(at));
+        let common = (0..exprs.len()).filter(is_in_all_sets).map(|at| &exprs[at]);
+        let keyed_columns = determined_by_key(common, self.primary_keys_in_scope());
         let mut grouping = Grouping {
             level,
-            groups: columns.into_iter().zip(groups.exprs).collect(),
+            groups: columns.into_iter().zip(exprs).collect(),
             determined: vec![],
             produced,
             keyed_columns,
         };
-        for target in targets.iter_mut() {
-            self.substitute(&mut target.expr, &mut grouping)?;
-        }
-        if let Some(having) = having {
-            self.substitute(having, &mut grouping)?;
-        }
+        let mut above: Vec<&mut Expr> = targets
+            .iter_mut()
+            .map(|target| &mut target.expr)
+            .chain(having)
+            .collect();
         for (_, call) in &mut windows {
-            self.substitute_window(call, &mut grouping)?;
+            visit::window_exprs_mut(call, &mut |expr| above.push(expr));
         }
-        for (_, call, _) in &mut sets {
-            for arg in &mut call.args {
-                self.substitute(arg, &mut grouping)?;
-            }
+        above.extend(sets.iter_mut().flat_map(|(_, call, _)| &mut call.args));
+        for expr in &mut above {
+            self.substitute(expr, &mut grouping)?;
         }
         let groupings = self.grouping_masks(groupings, &grouping.groups)?;
+        let mut calls = Calls { aggregates, groupings };
+        for (replaced, value) in self.group_direct_arguments(&mut calls, &mut grouping, &groups.sets)? {
+            for expr in &mut above {
+                visit::walk_expr_mut(expr, &mut |part| {
+                    if matches!(part.kind, ExprKind::Column(id) if id == replaced) {
+                        part.kind = value.kind.clone();
+                    }
+                });
+            }
+        }
         let mut sets_of_groups = groups.sets;
         let mut group_columns = grouping.groups;
         for determined in grouping.determined {
@@ -278,70 +290,33 @@ impl Binder<'_> {
         let scope = self.scope();
         scope.windows = windows;
         scope.sets = sets;
+        let input = self.compute_volatile_keys(input, &mut group_columns, &calls);
         Ok(Rel::Aggregate {
             input: Box::new(input),
             groups: group_columns,
             sets: sets_of_groups,
-            aggregates,
-            groupings,
+            aggregates: calls.aggregates,
+            groupings: calls.groupings,
         })
     }
 
-    /// Puts the set-returning calls that are grouped by below the aggregation: their rows are what is grouped. The same call
-    /// in the select list is the value grouped by.
-    fn sets_below(&mut self, input: Rel, groups: &[Expr], targets: &mut [Target]) -> Rel {
-        let mut wanted: HashSet<u32> = HashSet::new();
-        let note = |expr: &Expr, wanted: &mut HashSet<u32>| {
-            crate::bound::visit::walk_expr(expr, &mut |part| {
-                if let ExprKind::Column(id) = part.kind {
-                    wanted.insert(id.0);
-                }
-            });
-        };
-        groups.iter().for_each(|group| note(group, &mut wanted));
-        let mut above = std::mem::take(&mut self.scope().sets);
-        let mut below: Vec<SetCall> = Vec::new();
-        // A call over another one's rows needs that one below it, too.
-        while let Some(at) = above.iter().position(|(_, _, column)| wanted.contains(&column.id.0)) {
-            let call = above.remove(at);
-            call.1.args.iter().for_each(|arg| note(arg, &mut wanted));
-            below.push(call);
+    /// Computes volatile keys below the aggregation, which evaluates a key once to find its group and once to show it.
+    fn compute_volatile_keys(&mut self, input: Rel, groups: &mut [(OutputColumn, Expr)], calls: &Calls) -> Rel {
+        let mut columns = Vec::new();
+        for (group, key) in groups.iter_mut().filter(|(_, key)| key.is_volatile()) {
+            let column = self.new_column(&group.name, key.ty);
+            let value = std::mem::replace(key, super::expr_column(&column));
+            columns.push((column, value));
         }
-        let alike = |(_, a, _): &SetCall, (_, b, _): &SetCall| {
-            std::ptr::eq(a.function, b.function)
-                && a.args.len() == b.args.len()
-                && a.args.iter().zip(&b.args).all(|(a, b)| same(a, b))
-        };
-        above.retain(|call| {
-            let Some((_, _, grouped)) = below.iter().find(|other| alike(call, other)) else {
-                return true;
-            };
-            for target in targets.iter_mut() {
-                crate::bound::visit::walk_expr_mut(&mut target.expr, &mut |part| match &mut part.kind {
-                    ExprKind::Column(id) if *id == call.2.id => *id = grouped.id,
-                    _ => {}
-                });
-            }
-            false
-        });
-        self.scope().sets = above;
-        super::srf::project_sets(input, below)
-    }
-
-    fn substitute_window(&mut self, call: &mut crate::bound::WindowCall, grouping: &mut Grouping) -> SqlResult<()> {
-        for arg in call
-            .call
-            .args
-            .iter_mut()
-            .chain(&mut call.call.filter)
-            .chain(&mut call.partition)
-        {
-            self.substitute(arg, grouping)?;
+        if columns.is_empty() {
+            return input;
         }
-        for key in &mut call.order {
-            self.substitute(&mut key.expr, grouping)?;
+        let mut above: Vec<&Expr> = groups.iter().map(|(_, key)| key).collect();
+        for (_, call) in &calls.aggregates {
+            visit::aggregate_exprs(call, &mut |expr| above.push(expr));
         }
-        Ok(())
+        self.carry_inputs(&input, above.into_iter(), &mut columns);
+        project(input, columns)
     }
 
     /// The groups each GROUPING(…) looks at.
@@ -408,24 +383,38 @@ impl Binder<'_> {
     }
 }
 
-/// Columns of the tables all of whose primary key is grouped by. `key_columns` alternates keys and their tables' columns.
-fn determined_by_key(groups: &[Expr], key_columns: Vec<HashSet<u32>>) -> HashSet<u32> {
+fn too_many_sets() -> SqlError {
+    SqlError::new(
+        SqlState::STATEMENT_TOO_COMPLEX,
+        format!("too many grouping sets present (maximum {SETS_MAX})"),
+    )
+}
+
+/// ROLLUP or CUBE as an item of GROUPING SETS, where sqlparser reads them as calls.
+fn nested_item(set: &[sql::Expr]) -> Option<sql::Expr> {
+    let [sql::Expr::Function(call)] = set else { return None };
+    let parts = super::expr::plain_args(call).ok()?;
+    let parts = parts.into_iter().map(|part| vec![part.clone()]).collect();
+    match call.name.to_string().as_str() {
+        "rollup" => Some(sql::Expr::Rollup(parts)),
+        "cube" => Some(sql::Expr::Cube(parts)),
+        _ => None,
+    }
+}
+
+/// Columns of the tables all of whose primary key is grouped by. `tables` has each table's key and all of its columns.
+fn determined_by_key<'e>(
+    groups: impl Iterator<Item = &'e Expr>,
+    tables: Vec<(HashSet<u32>, HashSet<u32>)>,
+) -> HashSet<u32> {
     let grouped: HashSet<u32> = groups
-        .iter()
         .filter_map(|group| match group.kind {
             ExprKind::Column(id) => Some(id.0),
             _ => None,
         })
         .collect();
-    let mut determined = HashSet::new();
-    for pair in key_columns.chunks(2) {
-        if let [key, columns] = pair
-            && key.is_subset(&grouped)
-        {
-            determined.extend(columns);
-        }
-    }
-    determined
+    let determined = tables.into_iter().filter(|(key, _)| key.is_subset(&grouped));
+    determined.flat_map(|(_, columns)| columns).collect()
 }
 
 /// The union of some sets, in order.

@@ -72,6 +72,9 @@ impl Binder<'_> {
         }
         let lateral = self.refers_before(&right.rel, first_new);
         let (on, columns) = self.join_condition(kind, constraint, &left, &right)?;
+        if matches!(constraint, JoinConstraint::Natural) {
+            self.mean_natural(join, &left.items[left.whole].columns, &right.items[right.whole].columns);
+        }
         let (mut items, sides) = (left.items, right.items);
         let first_right = items.len();
         items.extend(sides);

@@ -118,6 +118,7 @@ impl Binder<'_> {
                 add_locks(&mut bound, lock, &entry.target);
             }
         }
+        bound.iter().for_each(|lock| self.need_lock(lock.row_key));
         if !bound.is_empty() {
             lockable.iter().for_each(|entry| add_pins(&mut bound, &entry.target));
         }

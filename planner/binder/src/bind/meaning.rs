@@ -12,49 +12,59 @@
 //! Not chosen: oids in the place of names, as PostgreSQL's trees have them. Texts with names can be read, and restored by
 //! themselves. Limit: a column that a join merges (USING, NATURAL) keeps its name.
 
-use std::collections::HashMap;
-use std::ops::ControlFlow;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use sqlparser::ast as sql;
-use sqlparser::ast::{Ident, Spanned, VisitMut, VisitorMut};
-use sqlparser::tokenizer::Span;
+use sqlparser::ast::{Ident, Spanned, VisitMut};
 
-use crate::bound::{Expr, ExprKind, Rel};
+use crate::bound::{ColumnId, Expr, ExprKind, Rel};
 use crate::catalog::Relation;
 use crate::deparse::objects::quote_ident;
 use crate::parse::forms;
-use crate::parse::marker::{Marker, quoted_ident};
-use crate::{SqlError, SqlResult, stored};
+use crate::parse::marker::quoted_ident;
+use crate::types::oid;
+use crate::{SqlError, SqlResult, Type, parse};
 
 use super::Binder;
 use super::position::Source;
+use super::resolve::{Choices, Clock, Definition, Site};
 use super::scope::ItemColumn;
 use super::statement::BoundStatement;
-use super::target::column_name;
+use super::writer::Writer;
+use crate::depth::Depth;
 
 /// What the names of one text mean, by the character they begin at.
 #[derive(Default)]
 pub(super) struct Meanings {
     /// Names in FROM that are relations.
-    relations: HashMap<u32, u32>,
-    columns: HashMap<u32, Reference>,
+    pub(super) relations: HashMap<u32, u32>,
+    pub(super) columns: HashMap<u32, Reference>,
     /// What `*` and `t.*` stand for.
-    stars: HashMap<u32, Vec<Reference>>,
+    pub(super) stars: HashMap<u32, Vec<Reference>>,
     /// Columns that joins merge: relation and attnum.
     merged: Vec<(u32, i16)>,
     /// What clauses were given: entries of select lists, conditions, keys.
     exprs: HashMap<u32, Expr>,
+    /// The fields that the star of `(row).*` stands for.
+    pub(super) field_stars: HashMap<u32, Vec<String>>,
+    /// The row type that the field in `(row).field` is of.
+    pub(super) fields: HashMap<u32, u32>,
+    /// The columns that a NATURAL join merges, by where its right side begins.
+    pub(super) naturals: HashMap<u32, Vec<Arc<str>>>,
+    /// Tables whose primary key is grouped by, and determines other columns that are used.
+    pub(super) keyed_tables: BTreeSet<u32>,
+    pub(super) choices: Choices,
 }
 
 /// A column, as the query can name it.
 #[derive(Clone)]
-struct Reference {
+pub(super) struct Reference {
     /// The FROM item that has it; none where its name alone is enough.
-    item: Option<Arc<str>>,
-    column: Arc<str>,
+    pub(super) item: Option<Arc<str>>,
+    pub(super) column: Arc<str>,
     /// The relation, if it is a column of one under its own name.
-    of: Option<u32>,
+    pub(super) of: Option<u32>,
 }
 
 /// A query as it is stored.
@@ -123,9 +133,14 @@ impl Binder<'_> {
         self.meanings = Some(Box::default());
         let bound = self.bind_query(query, text, offset)?;
         let meanings = self.meanings.take().unwrap_or_default();
-        let mut written = self.written(query, &meanings, None);
-        stored::qualify(self.catalog, self.session, &mut written);
-        let text = written.to_string();
+        let written = parse::print(&self.written(query, &meanings, None));
+        // Binding the printed query also proves that the view can be read.
+        let definition =
+            Definition::bind(self.catalog, self.session, &written, Site::Query(None)).map_err(|error| {
+                SqlError::unsupported("storing this query")
+                    .detail(format!("Read back, it gives: {}", error.fields().message))
+            })?;
+        let text = definition.resolved(self.catalog, self.session, Clock::Frozen);
         let mut relations: Vec<u32> = meanings.relations.into_values().collect();
         relations.sort_unstable();
         relations.dedup();
@@ -137,24 +152,26 @@ impl Binder<'_> {
     /// # Errors
     /// 0A000 for a column that a join of the view merges.
     pub fn renamed_query(&mut self, view: &Relation, renaming: &Renaming<'_>) -> SqlResult<Option<String>> {
-        let Some(ShownQuery { query, meanings, .. }) = self.shown_query(view) else {
-            return Ok(None);
-        };
-        if let Renaming::Column { of, old, .. } = renaming {
-            let is_old = |(id, at): &(u32, i16)| {
-                let relation = self.catalog.relations.get(id).filter(|_| of.contains(id));
-                let column = relation.and_then(|relation| relation.columns.get((*at - 1).max(0) as usize));
-                column.is_some_and(|column| column.name == *old)
+        Depth::of_definition(view.view.as_deref().unwrap_or_default()).run(|| {
+            let Some(ShownQuery { query, meanings, .. }) = self.shown_query(view) else {
+                return Ok(None);
             };
-            if meanings.merged.iter().any(is_old) {
-                return Err(SqlError::unsupported(format!(
-                    "renaming column \"{old}\", which a join in view \"{}\" merges,",
-                    view.name
-                ))
-                .hint("Drop the view, and create it again after the column is renamed."));
+            if let Renaming::Column { of, old, .. } = renaming {
+                let is_old = |(id, at): &(u32, i16)| {
+                    let relation = self.catalog.relations.get(id).filter(|_| of.contains(id));
+                    let column = relation.and_then(|relation| relation.columns.get((*at - 1).max(0) as usize));
+                    column.is_some_and(|column| column.name == *old)
+                };
+                if meanings.merged.iter().any(is_old) {
+                    return Err(SqlError::unsupported(format!(
+                        "renaming column \"{old}\", which a join in view \"{}\" merges,",
+                        view.name
+                    ))
+                    .hint("Drop the view, and create it again after the column is renamed."));
+                }
             }
-        }
-        Ok(Some(self.written(&query, &meanings, Some(renaming)).to_string()))
+            Ok(Some(parse::print(&self.written(&query, &meanings, Some(renaming)))))
+        })
     }
 
     /// Binds a view's query with all that is to be known of it; `None` if it does not bind any more.
@@ -169,8 +186,15 @@ impl Binder<'_> {
         self.views.push(view.id);
         self.meanings = Some(Box::default());
         let bound = self.bind_subquery(query);
-        let meanings = self.meanings.take().unwrap_or_default();
+        let mut meanings = self.meanings.take().unwrap_or_default();
         self.views.pop();
+        // An untyped literal gets its type later, from the other branches of a UNION or the other rows of VALUES.
+        for expr in meanings.exprs.values_mut().filter(|expr| expr.ty.oid == oid::UNKNOWN) {
+            match meanings.choices.literal(expr.position) {
+                Some((value, ty)) => (expr.kind, expr.ty) = (ExprKind::Literal(value.clone()), *ty),
+                None => expr.ty = Type::TEXT,
+            }
+        }
         Some(ShownQuery {
             query: sql::Query::clone(query),
             rel: bound.ok()?.rel,
@@ -179,7 +203,12 @@ impl Binder<'_> {
         })
     }
 
-    fn written(&self, query: &sql::Query, meanings: &Meanings, renaming: Option<&Renaming<'_>>) -> sql::Query {
+    pub(super) fn written(
+        &self,
+        query: &sql::Query,
+        meanings: &Meanings,
+        renaming: Option<&Renaming<'_>>,
+    ) -> sql::Query {
         let mut query = query.clone();
         let _ = query.visit(&mut Writer {
             binder: self,
@@ -223,10 +252,60 @@ impl Binder<'_> {
         if self.meanings.is_none() {
             return;
         }
-        let position = self.start(written);
-        let bound = self.unknown_to_text(bound.clone());
-        if let (Some(position), Ok(bound), Some(meanings)) = (position, bound, &mut self.meanings) {
-            meanings.exprs.insert(position, bound);
+        if let (Some(position), Some(meanings)) = (self.start(written), &mut self.meanings) {
+            meanings.exprs.insert(position, bound.clone());
+        }
+    }
+
+    /// Notes the columns that the star in `ROW(t.*)` stands for.
+    pub(super) fn mean_row_star(&mut self, parts: &[Ident]) {
+        let ([first, ..], Some((table, schema)), Some(_)) = (parts, parts.split_last(), &self.meanings) else {
+            return;
+        };
+        let schema = schema.last().map(|schema| schema.value.as_str());
+        if let Ok(Some(found)) = self.find_relation(schema, &table.value, None) {
+            let columns = self.scopes[found.level].items[found.item].columns.clone();
+            self.mean_star(self.at(first.span), found.level, &columns);
+        }
+    }
+
+    /// Notes the fields that the star in `(row).*` stands for, if their names tell them apart.
+    pub(super) fn mean_fields(&mut self, star: Option<&sql::AccessExpr>, fields: &[(String, Type)]) {
+        let Some(sql::AccessExpr::Dot(sql::Expr::Identifier(star))) = star else {
+            return;
+        };
+        if let (Some(position), Some(meanings)) = (self.at(star.span), &mut self.meanings) {
+            let names: Vec<String> = fields.iter().map(|(name, _)| name.clone()).collect();
+            if names.iter().collect::<BTreeSet<_>>().len() == names.len() {
+                meanings.field_stars.insert(position, names);
+            }
+        }
+    }
+
+    /// Notes the row type that a field is taken from.
+    pub(super) fn mean_field(&mut self, field: &Ident, row: Type) {
+        if let (Some(position), Some(meanings)) = (self.at(field.span), &mut self.meanings) {
+            meanings.fields.insert(position, row.oid);
+        }
+    }
+
+    /// Notes the columns that the sides of a NATURAL join have in common.
+    pub(super) fn mean_natural(&mut self, join: &sql::Join, left: &[ItemColumn], right: &[ItemColumn]) {
+        if self.meanings.is_none() {
+            return;
+        }
+        if let (Some(position), Some(meanings)) = (self.at(join.relation.span()), &mut self.meanings) {
+            let names = left.iter().map(|column| column.name.clone());
+            let common = names.filter(|name| right.iter().any(|other| other.name == *name));
+            meanings.naturals.insert(position, common.collect());
+        }
+    }
+
+    /// Notes that a column is used because its table's primary key is grouped by.
+    pub(super) fn mean_keyed(&mut self, column: ColumnId) {
+        let (table, _) = self.facts(column).origin;
+        if let Some(meanings) = self.meanings.as_mut().filter(|_| !self.source.is_hidden()) {
+            meanings.keyed_tables.insert(table);
         }
     }
 
@@ -272,146 +351,6 @@ impl Binder<'_> {
             of: own.filter(|own| own.name == *column).map(|_| table),
             column,
         })
-    }
-}
-
-/// Writes meanings into a query.
-struct Writer<'a, 'b> {
-    binder: &'a Binder<'b>,
-    meanings: &'a Meanings,
-    renaming: Option<&'a Renaming<'a>>,
-}
-
-impl Writer<'_, '_> {
-    fn position(&self, ident: Option<&Ident>) -> Option<u32> {
-        ident.and_then(|ident| self.binder.at(ident.span))
-    }
-
-    fn column(&self, reference: &Reference) -> sql::Expr {
-        let renamed = match self.renaming {
-            Some(Renaming::Column { of, old, new }) => {
-                let is_it = reference.of.is_some_and(|id| of.contains(&id)) && *reference.column == **old;
-                is_it.then_some(*new)
-            }
-            _ => None,
-        };
-        let column = written(renamed.unwrap_or(&reference.column));
-        match &reference.item {
-            Some(item) => sql::Expr::CompoundIdentifier(vec![written(item), column]),
-            None => sql::Expr::Identifier(column),
-        }
-    }
-
-    /// An entry of a select list; its name stays what it was.
-    fn entry(&self, expr: sql::Expr, name: &str) -> sql::SelectItem {
-        match column_name(&expr) {
-            Some(same) if same == name => sql::SelectItem::UnnamedExpr(expr),
-            _ => sql::SelectItem::ExprWithAlias {
-                expr,
-                alias: written(name),
-            },
-        }
-    }
-
-    fn star(&self, item: &sql::SelectItem) -> Option<&Vec<Reference>> {
-        let position = match item {
-            sql::SelectItem::Wildcard(options) => self.binder.at(options.wildcard_token.0.span),
-            sql::SelectItem::QualifiedWildcard(sql::SelectItemQualifiedWildcardKind::ObjectName(name), _)
-            | sql::SelectItem::UnnamedExpr(sql::Expr::QualifiedWildcard(name, _)) => {
-                self.position(name.0.first().and_then(|part| part.as_ident()))
-            }
-            _ => None,
-        };
-        self.meanings.stars.get(&position?)
-    }
-
-    /// The relation that a name in FROM means, and what it is called from now on.
-    fn relation(&self, name: &sql::ObjectName) -> Option<(&Relation, &str, &str)> {
-        let (_, plain) = forms::only(name);
-        let position = self.position(plain.first().and_then(|part| part.as_ident()))?;
-        let relation = self
-            .binder
-            .catalog
-            .relations
-            .get(self.meanings.relations.get(&position)?)?;
-        if let Some(Renaming::Relation { id, schema, name }) = self.renaming
-            && *id == relation.id
-        {
-            return Some((relation, schema, name));
-        }
-        let schema = self.binder.catalog.schemas.get(&relation.schema)?;
-        Some((relation, &schema.name, &relation.name))
-    }
-}
-
-impl VisitorMut for Writer<'_, '_> {
-    type Break = ();
-
-    fn pre_visit_select(&mut self, select: &mut sql::Select) -> ControlFlow<()> {
-        let items = std::mem::take(&mut select.projection);
-        for item in items {
-            if let Some(references) = self.star(&item) {
-                let entries = references
-                    .iter()
-                    .map(|reference| self.entry(self.column(reference), &reference.column));
-                select.projection.extend(entries);
-                continue;
-            }
-            select.projection.push(match (item, self.renaming) {
-                (sql::SelectItem::UnnamedExpr(expr), Some(Renaming::Column { old, .. }))
-                    if column_name(&expr).as_deref() == Some(*old) =>
-                {
-                    sql::SelectItem::ExprWithAlias {
-                        expr,
-                        alias: written(old),
-                    }
-                }
-                (item, _) => item,
-            });
-        }
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_table_factor(&mut self, factor: &mut sql::TableFactor) -> ControlFlow<()> {
-        let sql::TableFactor::Table { name, alias, .. } = factor else {
-            return ControlFlow::Continue(());
-        };
-        let Some((relation, _, new)) = self.relation(name) else {
-            return ControlFlow::Continue(());
-        };
-        // The columns are named with it.
-        if alias.is_none() && relation.name != new {
-            *alias = Some(sql::TableAlias {
-                explicit: true,
-                name: written(&relation.name),
-                columns: Vec::new(),
-                at: None,
-            });
-        }
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_relation(&mut self, name: &mut sql::ObjectName) -> ControlFlow<()> {
-        if let Some((_, schema, relation)) = self.relation(name) {
-            let (is_only, _) = forms::only(name);
-            let mark = is_only.then(|| Marker::Only.ident(Span::empty()));
-            let parts = mark.into_iter().chain([written(schema), written(relation)]);
-            *name = sql::ObjectName::from(parts.collect::<Vec<Ident>>());
-        }
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_expr(&mut self, expr: &mut sql::Expr) -> ControlFlow<()> {
-        let first = match expr {
-            sql::Expr::Identifier(ident) => Some(&*ident),
-            sql::Expr::CompoundIdentifier(parts) => parts.first(),
-            _ => None,
-        };
-        let position = self.position(first);
-        if let Some(reference) = position.and_then(|position| self.meanings.columns.get(&position)) {
-            *expr = self.column(reference);
-        }
-        ControlFlow::Continue(())
     }
 }
 

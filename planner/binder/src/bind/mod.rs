@@ -10,13 +10,14 @@
 //!
 //! Invariants
 //!  B1  Every [`ColumnId`](crate::bound::ColumnId) is produced by one relation of the tree, except that a Project may hand a
-//!      row key through under its own id.
+//!      column through under its own id.
 //!  B2  No expression of the result has type `unknown`: literals were read as what their context wants, at the latest as text.
+//!      The exception is a literal field of `ROW(…)`, which a cast to a composite type may still read as another type.
 //!  B3  Arguments of a call have the function's argument types, casts included; polymorphic ones are resolved.
 //!  B4  Names, functions and types are resolved in the order PostgreSQL resolves them, so that the first error is the same.
 //!
-//! Forms without a node of their own: simple CASE repeats its operand in every condition (as PostgreSQL's plan would
-//! evaluate it once, a volatile operand differs); BETWEEN is two comparisons; IN lists are `= ANY` where all items have one
+//! Forms without a node of their own: simple CASE repeats its operand in every condition (the copies of a
+//! volatile one are marked, and evaluated once); BETWEEN is two comparisons; IN lists are `= ANY` where all items have one
 //! type, else OR; NATURAL and USING are an ON and merged columns.
 //!
 //! Positions: a bound expression carries the position of its leftmost token; where PostgreSQL points at an operator or a
@@ -28,8 +29,10 @@ mod coerce;
 mod common;
 mod context;
 mod cte;
+mod domain;
 mod expr;
 mod from;
+mod from_expression;
 mod group;
 mod join;
 mod lock;
@@ -37,11 +40,15 @@ mod meaning;
 mod modify;
 mod name;
 mod order;
+mod ordered_set;
 mod permission;
 mod polymorphic;
 mod position;
+mod projection;
 mod prune;
 mod query;
+mod recursion;
+mod resolve;
 mod routine;
 pub mod same;
 mod scope;
@@ -55,11 +62,13 @@ mod traversal;
 mod typename;
 mod view;
 mod window;
+mod writer;
 
 use expr::expr_column;
 pub use target::column_name;
 
 pub use binder::Binder;
 pub use meaning::{Renaming, ShownQuery, StoredQuery, written};
+pub use resolve::{Clock, Definition, Site};
 pub(crate) use routine::give;
 pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};

@@ -127,7 +127,8 @@ impl Binder<'_> {
         }
     }
 
-    fn column_of(&self, level: usize, item: usize, column: usize, position: Option<u32>) -> Expr {
+    fn column_of(&mut self, level: usize, item: usize, column: usize, position: Option<u32>) -> Expr {
+        self.need_columns(Found { level, item });
         let mut expr = self.scopes[level].items[item].columns[column].expr.clone();
         expr.position = position;
         expr
@@ -203,6 +204,9 @@ impl Binder<'_> {
             {
                 return Ok(argument);
             }
+            if let Some(row) = self.composite_argument(schema, table, position) {
+                return self.field(row, column, position);
+            }
             // `a.b` may be field b of a composite column a only with parentheses, so the table is missing.
             return Err(self.missing_relation(schema, table, position));
         };
@@ -214,6 +218,17 @@ impl Binder<'_> {
             return Ok(expr);
         }
         Err(self.missing_column(Some(table), column, position))
+    }
+
+    /// The argument of a name if it is a row, whose fields are named like the columns of a table.
+    pub(super) fn composite_argument(
+        &mut self,
+        function: Option<&str>,
+        name: &str,
+        position: Option<u32>,
+    ) -> Option<Expr> {
+        self.argument(function, name, position)
+            .filter(|argument| types::is_row(argument.ty.oid))
     }
 
     /// A column of a FROM item, system columns included.
@@ -234,9 +249,17 @@ impl Binder<'_> {
     }
 
     fn system_column(&mut self, found: Found, name: &str, position: Option<u32>) -> SqlResult<Option<Expr>> {
+        self.need_columns(found);
         let item = &self.scopes[found.level].items[found.item];
         if item.relation.is_none() {
             return Ok(None);
+        }
+        if let ("xmax", Some(id)) = (name, item.xmax) {
+            return Ok(Some(Expr {
+                kind: ExprKind::Column(id),
+                ty: Type::new(oid::XID),
+                position,
+            }));
         }
         match name {
             "tableoid" => Ok(item.table_oid.map(|id| Expr {
@@ -250,6 +273,7 @@ impl Binder<'_> {
 
     /// A whole-row reference. A scalar function's row is its value.
     pub(super) fn whole_row(&mut self, found: Found, position: Option<u32>) -> SqlResult<Expr> {
+        self.need_columns(found);
         let item = &self.scopes[found.level].items[found.item];
         if item.is_scalar_function
             && let [column] = item.columns.as_slice()

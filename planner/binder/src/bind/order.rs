@@ -58,7 +58,7 @@ impl Binder<'_> {
     }
 
     /// The select-list entry a key of ORDER BY, GROUP BY or DISTINCT ON means, adding a hidden one for an expression that is
-    /// not in the list (findTargetlistEntrySQL92).
+    /// not in the list.
     pub(super) fn find_target(
         &mut self,
         targets: &mut Vec<Target>,
@@ -79,7 +79,11 @@ impl Binder<'_> {
             _ => "ORDER BY",
         };
         let position = self.start(key);
-        match key {
+        if let Some((text, true)) = super::expr::signed_number(key).filter(|(text, _)| text.parse::<i32>().is_ok()) {
+            let message = format!("{clause} position -{text} is not in select list");
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).at(self.find_before(position, "-")));
+        }
+        match super::expr::unparenthesized(key) {
             sql::Expr::Identifier(ident) if !super::expr::is_default(ident) => {
                 // GROUP BY prefers columns of FROM, the others prefer output names.
                 let input = context == Context::GroupBy && self.level_has_column(&ident.value, position)?;
@@ -177,7 +181,7 @@ impl Binder<'_> {
         let mut sorted = Vec::with_capacity(keys.len());
         for key in keys {
             let position = self.start(&key.expr);
-            let index = match &key.expr {
+            let index = match super::expr::unparenthesized(&key.expr) {
                 sql::Expr::Identifier(_) | sql::Expr::Value(_) => {
                     self.find_target(&mut targets, &key.expr, Context::OrderBy)?
                 }

@@ -47,6 +47,11 @@ impl Source {
         }
     }
 
+    /// Whether it is the text of a view or default that a statement uses, and not the statement's own.
+    pub(super) fn is_hidden(&self) -> bool {
+        self.hidden
+    }
+
     /// One-based character position of a location.
     pub(super) fn position(&self, at: Location) -> Option<u32> {
         if at.line == 0 || self.hidden {

@@ -9,8 +9,9 @@ use crate::{SqlError, SqlResult, SqlState};
 use super::Binder;
 use super::context::Context;
 use super::lock::read_locks;
+use super::projection::Output;
 use super::scope::{Item, ItemColumn};
-use super::select::{Limits, Tail, sorted};
+use super::select::{Distinct, Limits, Tail};
 use super::target::Target;
 
 impl Binder<'_> {
@@ -60,7 +61,7 @@ impl Binder<'_> {
     }
 
     /// ORDER BY, LIMIT and locks of a query.
-    fn read_tail<'q>(&self, query: &'q sql::Query) -> SqlResult<Tail<'q>> {
+    pub(super) fn read_tail<'q>(&self, query: &'q sql::Query) -> SqlResult<Tail<'q>> {
         let mut tail = Tail::default();
         if let Some(order_by) = &query.order_by {
             match &order_by.kind {
@@ -85,7 +86,7 @@ impl Binder<'_> {
             }
         }
         if let Some(fetch) = &query.fetch {
-            if tail.limit.is_some() {
+            if tail.limit.is_some() && fetch.quantity.is_some() {
                 return Err(SqlError::new(
                     SqlState::SYNTAX_ERROR,
                     "multiple LIMIT clauses not allowed",
@@ -97,7 +98,8 @@ impl Binder<'_> {
                     "syntax error at or near \"PERCENT\"",
                 ));
             }
-            tail.limit = Some(fetch.quantity.as_ref().unwrap_or(&ONE));
+            // The parser keeps a count that is not a literal as LIMIT.
+            tail.limit = fetch.quantity.as_ref().or(tail.limit).or(Some(&ONE));
             tail.with_ties = fetch.with_ties;
         }
         tail.locks = read_locks(self, &query.locks)?;
@@ -174,41 +176,25 @@ impl Binder<'_> {
     pub(super) fn finish_simple(&mut self, rel: Rel, mut targets: Vec<Target>, tail: &Tail<'_>) -> SqlResult<Query> {
         let order = self.bind_order(&mut targets, tail.order_by)?;
         let (limit, offset) = self.bind_limits(tail)?;
-        let mut columns = Vec::with_capacity(targets.len());
-        let mut outputs = Vec::new();
-        let mut ids: Vec<OutputColumn> = Vec::new();
-        for target in targets {
-            let column = self.new_column(&target.name, target.expr.ty);
-            if let crate::bound::ExprKind::Column(id) = target.expr.kind {
-                let origin = self.facts(id).origin;
-                self.set_origin(column.id, origin);
-            }
-            if !target.hidden {
-                outputs.push(column.clone());
-            }
-            ids.push(column.clone());
-            columns.push((column, target.expr));
+        let scope = self.scope();
+        if !scope.aggregates.is_empty() || !scope.windows.is_empty() || !scope.groupings.is_empty() {
+            return Err(SqlError::unsupported(
+                "an aggregate or window function in the ORDER BY of VALUES",
+            ));
         }
-        let rel = Rel::Project {
-            input: Box::new(rel),
-            columns,
-        };
-        let keys = order
-            .into_iter()
-            .map(|(index, key)| crate::bound::SortKey {
-                expr: super::expr_column(&ids[index]),
-                ..key
-            })
-            .collect();
         let limits = Limits {
             limit,
             offset,
             with_ties: tail.with_ties,
         };
-        Ok(Query {
-            rel: limits.over(sorted(rel, keys)),
-            columns: outputs,
-        })
+        let output = Output {
+            targets,
+            order,
+            distinct: Distinct::No,
+            limits,
+            locks: Vec::new(),
+        };
+        Ok(self.finish_select(rel, output))
     }
 
     /// VALUES as a query.
@@ -294,7 +280,9 @@ impl Binder<'_> {
                 let taken = std::mem::replace(&mut row[index], super::coerce::literal(storage::Datum::Null, ty));
                 row[index] = self.coerce_common(taken, ty, "VALUES")?;
             }
-            columns.push(self.new_column(&format!("column{}", index + 1), ty));
+            let column = self.new_column(&format!("column{}", index + 1), ty);
+            self.set_domain(column.id, self.common_domain(rows.iter().map(|row| &row[index])));
+            columns.push(column);
         }
         Ok((
             Rel::Values {

@@ -21,6 +21,7 @@ use super::context::Context;
 use super::expr_column;
 use super::position::Source;
 use super::statement::BoundStatement;
+use crate::depth::Depth;
 
 /// Names by which a body may call its arguments.
 #[derive(Clone, Debug)]
@@ -89,32 +90,34 @@ impl Binder<'_> {
         result: Option<Type>,
         origin: Option<u32>,
     ) -> SqlResult<BoundStatement> {
-        let known = self.parameter_types()?.len();
-        self.arguments = Some(Arguments::of(routine));
-        self.source = match origin {
-            Some(origin) => Source::statement(statement.text.clone(), origin + statement.offset),
-            None => Source::stored(&statement.text),
-        };
-        let mut bound = self.bind_any(super::statement::tree_of(statement)?)?;
-        if bound.parameters.len() > known {
-            return Err(SqlError::new(
-                SqlState::UNDEFINED_PARAMETER,
-                format!("there is no parameter ${}", known + 1),
-            ));
-        }
-        if let Some(result) = result.filter(|result| result.oid != oid::VOID) {
-            if !bound.returns_rows {
-                return Err(self
-                    .mismatch(routine)
-                    .detail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING."));
-            }
-            let query = Query {
-                rel: std::mem::replace(&mut bound.query.rel, Rel::OneRow),
-                columns: std::mem::take(&mut bound.query.columns),
+        Depth::of_definition(&statement.text).run(|| {
+            let known = self.parameter_types()?.len();
+            self.arguments = Some(Arguments::of(routine));
+            self.source = match origin {
+                Some(origin) => Source::statement(statement.text.clone(), origin + statement.offset),
+                None => Source::stored(&statement.text),
             };
-            bound.query = self.convert_result(query, routine, result)?;
-        }
-        Ok(bound)
+            let mut bound = self.bind_any(super::statement::tree_of(statement)?)?;
+            if bound.parameters.len() > known {
+                return Err(SqlError::new(
+                    SqlState::UNDEFINED_PARAMETER,
+                    format!("there is no parameter ${}", known + 1),
+                ));
+            }
+            if let Some(result) = result.filter(|result| result.oid != oid::VOID) {
+                if !bound.returns_rows {
+                    return Err(self
+                        .mismatch(routine)
+                        .detail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING."));
+                }
+                let query = Query {
+                    rel: std::mem::replace(&mut bound.query.rel, Rel::OneRow),
+                    columns: std::mem::take(&mut bound.query.columns),
+                };
+                bound.query = self.convert_result(query, routine, result)?;
+            }
+            Ok(bound)
+        })
     }
 
     /// The value of a function whose body is one expression.
@@ -266,11 +269,14 @@ impl Binder<'_> {
         let ctes = std::mem::take(&mut self.ctes);
         let schema = self.home_schema.take();
         let arguments = self.arguments.replace(Arguments::of(routine));
+        // The body has the caller's privileges, not those of a view around the call.
+        let views = std::mem::take(&mut self.views);
         self.inlining.push(routine.id);
         let query = self
             .bind_subquery(query)
             .and_then(|query| self.convert_result(query, routine, call.ty));
         self.inlining.pop();
+        self.views = views;
         self.arguments = arguments;
         self.home_schema = schema;
         self.ctes = ctes;

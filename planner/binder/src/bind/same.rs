@@ -1,10 +1,16 @@
 //! Sameness: whether two bound expressions are written alike, as GROUP BY, DISTINCT and ORDER BY need to know.
 //!
-//! Positions do not count; subqueries are never the same, because their columns differ.
+//! Positions do not count, nor do the ids that two subqueries gave to their own columns.
 
+use std::mem::discriminant;
+
+use ahash::AHashMap;
 use storage::Datum;
 
-use crate::bound::{AggregateCall, Expr, ExprKind, SortKey, Subscript};
+use crate::bound::{
+    AggregateCall, ColumnId, Expr, ExprKind, FrameBound, FunctionCall, Rel, SortKey, Subquery, SubqueryKind, Subscript,
+    WindowCall, visit,
+};
 
 /// Whether two expressions are written alike.
 pub fn same(a: &Expr, b: &Expr) -> bool {
@@ -76,7 +82,7 @@ fn same_datum(a: &Datum, b: &Datum) -> bool {
         (Datum::Oid(a), Datum::Oid(b)) => a == b,
         (Datum::Uuid(a), Datum::Uuid(b)) => a == b,
         // Rarer values: their whole form tells.
-        (a, b) => std::mem::discriminant(a) == std::mem::discriminant(b) && format!("{a:?}") == format!("{b:?}"),
+        (a, b) => discriminant(a) == discriminant(b) && format!("{a:?}") == format!("{b:?}"),
     }
 }
 
@@ -204,7 +210,136 @@ fn same_kind(a: &ExprKind, b: &ExprKind) -> bool {
             same(a, b) && same(ea, eb)
         }
         (K::Placeholder, K::Placeholder) => true,
+        (K::Subquery(a), K::Subquery(b)) => same_subquery(a, b),
         (K::Coerce { base: a, explicit: ea }, K::Coerce { base: b, explicit: eb }) => ea == eb && same(a, b),
+        _ => false,
+    }
+}
+
+/// Whether two calls of set-returning functions are written alike.
+pub(super) fn same_set_call(a: &FunctionCall, b: &FunctionCall) -> bool {
+    std::ptr::eq(a.function, b.function) && a.ty == b.ty && all_same(&a.args, &b.args)
+}
+
+/// Whether two calls of window functions are written alike.
+pub(super) fn same_window_call(a: &WindowCall, b: &WindowCall) -> bool {
+    let same_bound = |a: &FrameBound, b: &FrameBound| match (a, b) {
+        (FrameBound::Preceding(a), FrameBound::Preceding(b)) | (FrameBound::Following(a), FrameBound::Following(b)) => {
+            same(a, b)
+        }
+        _ => discriminant(a) == discriminant(b),
+    };
+    same_call(&a.call, &b.call)
+        && all_same(&a.partition, &b.partition)
+        && same_keys(&a.order, &b.order)
+        && (a.frame.units, a.frame.exclude) == (b.frame.units, b.frame.exclude)
+        && same_bound(&a.frame.start, &b.frame.start)
+        && same_bound(&a.frame.end, &b.frame.end)
+}
+
+/// Compares subqueries after giving the second the column ids of the first.
+fn same_subquery(a: &Subquery, b: &Subquery) -> bool {
+    let produced = |rel: &Rel| {
+        let mut columns = Vec::new();
+        visit::for_each_rel(rel, &mut |rel| columns.extend(rel.output_columns()));
+        columns
+    };
+    let (of_a, of_b) = (produced(&a.rel), produced(&b.rel));
+    if of_a.len() != of_b.len() || discriminant(&a.kind) != discriminant(&b.kind) {
+        return false;
+    }
+    let ids: AHashMap<ColumnId, ColumnId> = of_b.into_iter().zip(of_a).collect();
+    let mut rename = |expr: &mut Expr| {
+        if let ExprKind::Column(id) = &mut expr.kind {
+            *id = ids.get(id).copied().unwrap_or(*id);
+        }
+    };
+    let mut b = b.clone();
+    visit::walk_rel_mut(&mut b.rel, &mut rename);
+    if let (
+        SubqueryKind::Quantified { all, test },
+        SubqueryKind::Quantified {
+            all: all_b,
+            test: test_b,
+        },
+    ) = (&a.kind, &mut b.kind)
+    {
+        visit::walk_expr_mut(test_b, &mut rename);
+        if *all != *all_b || !same(test, test_b) {
+            return false;
+        }
+    }
+    a.columns.iter().map(Some).eq(b.columns.iter().map(|id| ids.get(id))) && same_rel(&a.rel, &b.rel)
+}
+
+fn same_rel(a: &Rel, b: &Rel) -> bool {
+    fn parts(rel: &Rel) -> (Vec<&Expr>, Vec<&Rel>) {
+        let (mut exprs, mut inputs) = (Vec::new(), Vec::new());
+        visit::for_each_own_expr(rel, &mut |expr| exprs.push(expr));
+        visit::for_each_input(rel, &mut |input| inputs.push(input));
+        (exprs, inputs)
+    }
+    let ((exprs_a, inputs_a), (exprs_b, inputs_b)) = (parts(a), parts(b));
+    same_operator(a, b)
+        && pairwise(&exprs_a, &exprs_b, |a, b| same(a, b))
+        && pairwise(&inputs_a, &inputs_b, |a, b| same_rel(a, b))
+}
+
+fn pairwise<T>(a: &[T], b: &[T], is_same: impl Fn(&T, &T) -> bool) -> bool {
+    a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b))
+}
+
+/// Whether two relations agree in all but their inputs and plain expressions.
+fn same_operator(a: &Rel, b: &Rel) -> bool {
+    use Rel as R;
+    match (a, b) {
+        (R::Scan(a), R::Scan(b)) | (R::SystemScan(a), R::SystemScan(b)) => {
+            a.table.id == b.table.id
+                && a.members.is_some() == b.members.is_some()
+                && pairwise(&a.columns, &b.columns, |a, b| a.1 == b.1)
+        }
+        (R::FunctionScan { calls: a, .. }, R::FunctionScan { calls: b, .. }) => {
+            pairwise(a, b, |a, b| same_set_call(&a.0, &b.0))
+        }
+        (R::ProjectSet { calls: a, .. }, R::ProjectSet { calls: b, .. }) => {
+            pairwise(a, b, |a, b| same_set_call(&a.0, &b.0))
+        }
+        (R::Join { kind: a, .. }, R::Join { kind: b, .. }) => a == b,
+        (
+            R::Aggregate {
+                sets: sa,
+                aggregates: a,
+                groupings: ga,
+                ..
+            },
+            R::Aggregate {
+                sets: sb,
+                aggregates: b,
+                groupings: gb,
+                ..
+            },
+        ) => sa == sb && pairwise(a, b, |a, b| same_call(&a.1, &b.1)) && pairwise(ga, gb, |a, b| a.1 == b.1),
+        (R::Window { calls: a, .. }, R::Window { calls: b, .. }) => pairwise(a, b, |a, b| same_window_call(&a.1, &b.1)),
+        (R::Sort { keys: a, .. }, R::Sort { keys: b, .. }) => same_keys(a, b),
+        (
+            R::Limit {
+                limit: a,
+                with_ties: ta,
+                ..
+            },
+            R::Limit {
+                limit: b,
+                with_ties: tb,
+                ..
+            },
+        ) => ta == tb && a.is_some() == b.is_some(),
+        (R::SetOperation { kind: a, all: aa, .. }, R::SetOperation { kind: b, all: ab, .. }) => (a, aa) == (b, ab),
+        (R::CteRef { cte: a, .. }, R::CteRef { cte: b, .. }) => a == b,
+        (R::With { ctes: a, .. }, R::With { ctes: b, .. }) => pairwise(a, b, |a, b| a.id == b.id),
+        (R::Values { rows: a, .. }, R::Values { rows: b, .. }) => a.len() == b.len(),
+        (R::OneRow | R::Filter { .. } | R::Project { .. } | R::Distinct { .. }, _) => {
+            discriminant(a) == discriminant(b)
+        }
         _ => false,
     }
 }

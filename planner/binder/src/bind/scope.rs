@@ -11,6 +11,7 @@ use crate::Type;
 use crate::bound::{AggregateCall, ColumnId, Expr, FunctionCall, OutputColumn, RelationRef, Scan, WindowCall};
 
 use super::context::Context;
+use super::permission::Need;
 
 /// A query level.
 #[derive(Default)]
@@ -23,6 +24,10 @@ pub(super) struct Scope {
     pub lateral_active: bool,
     /// Aggregates of this level, each with the column that stands for it.
     pub aggregates: Vec<(OutputColumn, AggregateCall)>,
+    /// Position of the first of them.
+    pub first_aggregate: Option<u32>,
+    /// FROM names the recursive WITH item that is being defined.
+    pub reads_working_table: bool,
     /// GROUPING(…) of this level: its column, the arguments, the position.
     pub groupings: Vec<(OutputColumn, Vec<Expr>, Option<u32>)>,
     /// Window functions of this level.
@@ -130,8 +135,12 @@ pub(super) struct Item {
     pub presence: Option<ColumnId>,
     /// Column of the table's oid, if it was asked for.
     pub table_oid: Option<ColumnId>,
+    /// Column of `xmax`, which only RETURNING of an INSERT has.
+    pub xmax: Option<ColumnId>,
     /// Row type of a whole-row reference.
     pub row_type: Type,
+    /// For the target of a data-modifying statement: the privileges that a reference to any of its columns needs.
+    pub needs_if_read: Vec<Need>,
 }
 
 /// A column of an [`Item`].
@@ -160,7 +169,9 @@ impl Item {
             row_key: None,
             presence: None,
             table_oid: None,
+            xmax: None,
             row_type: Type::RECORD,
+            needs_if_read: Vec::new(),
         }
     }
 

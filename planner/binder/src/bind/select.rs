@@ -2,7 +2,7 @@
 
 use sqlparser::ast as sql;
 
-use crate::bound::{Expr, ExprKind, OutputColumn, Query, Rel, SortKey};
+use crate::bound::{Expr, ExprKind, Query, Rel, SortKey};
 use crate::functions;
 use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -10,7 +10,7 @@ use crate::{SqlError, SqlResult, SqlState, Type};
 use super::Binder;
 use super::context::Context;
 use super::lock::Lock;
-use super::srf::project_sets;
+use super::projection::Output;
 use super::target::Target;
 
 /// What stands behind the body of a query: ORDER BY, LIMIT, row locks.
@@ -26,7 +26,7 @@ pub(super) struct Tail<'a> {
 }
 
 /// DISTINCT as bound.
-enum Distinct {
+pub(super) enum Distinct {
     No,
     All,
     On(Vec<usize>),
@@ -58,6 +58,8 @@ impl Binder<'_> {
         let groups = self.bind_groups(&select.group_by, &mut targets)?;
         let distinct = self.bind_distinct_clause(select.distinct.as_ref(), &mut targets, &order)?;
         let (limit, offset) = self.bind_limits(tail)?;
+        self.check_named_windows()?;
+        self.check_aggregates_in_recursion()?;
         if !tail.keep_unknown {
             for target in &mut targets {
                 let expr = std::mem::replace(
@@ -73,12 +75,7 @@ impl Binder<'_> {
             self.check_lockable(select, grouped, windowed, &tail.locks)?;
         }
         if grouped || !self.scope().groupings.is_empty() {
-            let keys = self
-                .primary_keys_in_scope()
-                .into_iter()
-                .flat_map(|(key, all)| [key, all])
-                .collect();
-            rel = self.aggregate(rel, groups, &mut targets, &mut having, keys)?;
+            rel = self.aggregate(rel, groups, &mut targets, &mut having)?;
             if let Some(predicate) = having {
                 rel = Rel::Filter {
                     input: Box::new(rel),
@@ -88,13 +85,15 @@ impl Binder<'_> {
         }
         let windows = std::mem::take(&mut self.scope().windows);
         if !windows.is_empty() {
+            let keys = windows
+                .iter()
+                .flat_map(|(_, call)| call.partition.iter().chain(call.order.iter().map(|key| &key.expr)));
+            rel = self.sets_below(rel, keys);
             rel = Rel::Window {
                 input: Box::new(rel),
                 calls: windows,
             };
         }
-        let sets = std::mem::take(&mut self.scope().sets);
-        rel = project_sets(rel, sets);
         let locks = self.bind_locks(&tail.locks)?;
         for lock in &locks {
             super::lock::expose_key(&mut rel, lock.row_key, Type::BYTEA);
@@ -102,18 +101,32 @@ impl Binder<'_> {
                 super::lock::expose_key(&mut rel, table_oid, Type::OID);
             }
         }
-        self.finish(
+        let limits = Limits {
+            limit,
+            offset,
+            with_ties: tail.with_ties,
+        };
+        Ok(self.finish_select(
             rel,
-            targets,
-            order,
-            distinct,
-            Limits {
-                limit,
-                offset,
-                with_ties: tail.with_ties,
+            Output {
+                targets,
+                order,
+                distinct,
+                limits,
+                locks,
             },
-            locks,
-        )
+        ))
+    }
+
+    /// 42P19 for an aggregate over the working table of a recursive query.
+    fn check_aggregates_in_recursion(&mut self) -> SqlResult<()> {
+        let is_checked = self.checks_recursion();
+        let scope = self.scope();
+        if is_checked && scope.reads_working_table && !scope.aggregates.is_empty() {
+            let message = "aggregate functions are not allowed in a recursive query's recursive term";
+            return Err(SqlError::new(SqlState::INVALID_RECURSION, message).at(scope.first_aggregate));
+        }
+        Ok(())
     }
 
     /// Clauses of other dialects that sqlparser reads.
@@ -299,93 +312,6 @@ impl Binder<'_> {
             .at(Some(position)));
         }
         Ok(bound)
-    }
-
-    /// Projection, DISTINCT, ORDER BY, row locks, LIMIT over what the clauses below made.
-    fn finish(
-        &mut self,
-        input: Rel,
-        targets: Vec<Target>,
-        order: Vec<(usize, SortKey)>,
-        distinct: Distinct,
-        limits: Limits,
-        locks: Vec<crate::bound::RowLock>,
-    ) -> SqlResult<Query> {
-        // Entries made for GROUP BY only are gone once the groups are made.
-        let needed = |index: usize| {
-            order.iter().any(|(key, _)| *key == index) || matches!(&distinct, Distinct::On(on) if on.contains(&index))
-        };
-        let mut columns = Vec::with_capacity(targets.len());
-        let mut outputs: Vec<OutputColumn> = Vec::new();
-        let mut ids: Vec<OutputColumn> = Vec::with_capacity(targets.len());
-        for (index, target) in targets.into_iter().enumerate() {
-            let column = self.new_column(&target.name, target.expr.ty);
-            if target.hidden && !needed(index) {
-                ids.push(column);
-                continue;
-            }
-            if let ExprKind::Column(id) = target.expr.kind {
-                let origin = self.facts(id).origin;
-                self.set_origin(column.id, origin);
-            }
-            if !target.hidden {
-                outputs.push(column.clone());
-            }
-            ids.push(column.clone());
-            columns.push((column, target.expr));
-        }
-        for lock in &locks {
-            let hidden = [(lock.row_key, Type::BYTEA)].into_iter();
-            for (id, ty) in hidden.chain(lock.table_oid.map(|id| (id, Type::OID))) {
-                if columns.iter().any(|(column, _)| column.id == id) {
-                    continue;
-                }
-                let name = format!("row key of {}", lock.table.name);
-                let column = OutputColumn { id, name, ty };
-                let value = super::expr_column(&column);
-                columns.push((column, value));
-            }
-        }
-        let mut rel = Rel::Project {
-            input: Box::new(input),
-            columns,
-        };
-        let keys: Vec<SortKey> = order
-            .into_iter()
-            .map(|(index, key)| SortKey {
-                expr: super::expr_column(&ids[index]),
-                ..key
-            })
-            .collect();
-        match distinct {
-            Distinct::No => rel = sorted(rel, keys),
-            Distinct::All => {
-                rel = Rel::Distinct {
-                    input: Box::new(rel),
-                    on: None,
-                };
-                rel = sorted(rel, keys);
-            }
-            // The first row of each group is the first in this order.
-            Distinct::On(on) => {
-                rel = sorted(rel, keys);
-                let on = on.into_iter().map(|index| super::expr_column(&ids[index])).collect();
-                rel = Rel::Distinct {
-                    input: Box::new(rel),
-                    on: Some(on),
-                };
-            }
-        }
-        if !locks.is_empty() {
-            rel = Rel::LockRows {
-                input: Box::new(rel),
-                locks,
-            };
-        }
-        Ok(Query {
-            rel: limits.over(rel),
-            columns: outputs,
-        })
     }
 }
 

@@ -130,8 +130,10 @@ impl Binder<'_> {
         }
         self.retype(&mut bound_left, &types, name)?;
         self.retype(&mut bound_right, &types, name)?;
-        for (column, ty) in bound_left.columns.iter().zip(&types) {
+        for ((column, other), ty) in bound_left.columns.iter().zip(&bound_right.columns).zip(&types) {
             let output = self.new_column(&column.name, *ty);
+            let domain = self.domain_of_column(column.id);
+            self.set_domain(output.id, domain.filter(|_| domain == self.domain_of_column(other.id)));
             columns.push(output);
         }
         let ids = |query: &Query| -> Vec<ColumnId> { query.columns.iter().map(|column| column.id).collect() };
@@ -204,7 +206,7 @@ impl Binder<'_> {
     }
 
     /// Position of an arm's output column, for messages.
-    fn target_position(&self, body: &sql::SetExpr, index: usize) -> Option<u32> {
+    pub(super) fn target_position(&self, body: &sql::SetExpr, index: usize) -> Option<u32> {
         match body {
             sql::SetExpr::Select(select) => match select.projection.get(index)? {
                 sql::SelectItem::UnnamedExpr(expr) | sql::SelectItem::ExprWithAlias { expr, .. } => self.start(expr),

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use ahash::AHashSet;
+
 use crate::bound::{Expr, ExprKind, FunctionCall, OutputColumn, Rel, visit};
-use crate::functions::Function;
+use crate::functions::{Function, Volatility};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
+use super::context::Context;
+use super::same::same_set_call;
 
 impl Binder<'_> {
     /// Registers a call with the current query level and gives the column that stands for its rows.
@@ -29,10 +33,38 @@ impl Binder<'_> {
             }
         };
         args.iter().for_each(|arg| visit::walk_expr(arg, &mut look));
-        let column = self.new_column(function.name, ty);
+        let is_volatile = function.volatility == Volatility::Volatile || args.iter().any(Expr::is_volatile);
         let call = FunctionCall { function, args, ty };
+        let scope = self.scope();
+        // Each call in FROM is counted, to refuse it.
+        let is_shared = scope.context.repeats_targets() || (!is_volatile && scope.context != Context::FromFunction);
+        if let Some((_, _, column)) = scope
+            .sets
+            .iter()
+            .find(|(_, known, _)| is_shared && same_set_call(known, &call))
+        {
+            return Ok(column.clone());
+        }
+        let column = self.new_column(function.name, ty);
         self.scope().sets.push((depth, call, column.clone()));
         Ok(column)
+    }
+
+    /// Computes over `input` the set-returning calls that the keys of a grouping or a window need.
+    pub(super) fn sets_below<'e>(&mut self, input: Rel, keys: impl Iterator<Item = &'e Expr>) -> Rel {
+        let above = &mut self.scope().sets;
+        if above.is_empty() {
+            return input;
+        }
+        let mut wanted: AHashSet<_> = keys.flat_map(Expr::columns).collect();
+        let mut below = Vec::new();
+        // A call over another one's rows needs that one below it, too.
+        while let Some(at) = above.iter().position(|(_, _, column)| wanted.contains(&column.id)) {
+            let call = above.remove(at);
+            wanted.extend(call.1.args.iter().flat_map(Expr::columns));
+            below.push(call);
+        }
+        project_sets(input, below)
     }
 
     fn check_set_place(&mut self, position: Option<u32>) -> SqlResult<()> {

@@ -14,6 +14,7 @@ use super::Binder;
 use super::context::Context;
 use super::position::Source;
 use super::prune::prune;
+use crate::depth::Depth;
 
 /// What a bound statement does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,8 +39,12 @@ pub struct BoundStatement {
     pub returns_rows: bool,
     /// For each column of the query, the table and attnum it comes from, or zeros.
     pub origins: Vec<(u32, i16)>,
+    /// The domain of each result column, if it has one.
+    pub domains: Vec<Option<u32>>,
     /// Types of the parameters.
     pub parameters: Vec<Type>,
+    /// Depth of the relation.
+    pub depth: Depth,
 }
 
 /// What an expression over a table's row is for: it decides what may stand in it.
@@ -81,7 +86,7 @@ impl Binder<'_> {
     /// statement's.
     pub fn bind_ast(&mut self, ast: &sql::Statement, text: &Arc<str>, offset: u32) -> SqlResult<BoundStatement> {
         self.source = Source::statement(text.clone(), offset);
-        self.bind_any(ast)
+        Depth::of_text(text).run(|| self.bind_any(ast))
     }
 
     /// Binds a statement whose source is known.
@@ -99,7 +104,7 @@ impl Binder<'_> {
     /// Binds a query that stands inside a statement.
     pub fn bind_query(&mut self, query: &sql::Query, text: &Arc<str>, offset: u32) -> SqlResult<BoundStatement> {
         self.source = Source::statement(text.clone(), offset);
-        self.bind_top(query)
+        Depth::of_text(text).run(|| self.bind_top(query))
     }
 
     fn bind_top(&mut self, query: &sql::Query) -> SqlResult<BoundStatement> {
@@ -122,11 +127,17 @@ impl Binder<'_> {
 
     fn done(&mut self, query: &mut Query, kind: StatementKind) -> SqlResult<BoundStatement> {
         self.check_needs()?;
-        prune(query, &self.presence_columns);
+        let depth = Depth::of_rel(&query.rel).check()?;
+        depth.run(|| prune(query, &self.presence_columns));
         let origins = query
             .columns
             .iter()
             .map(|column| self.facts(column.id).origin)
+            .collect();
+        let domains = query
+            .columns
+            .iter()
+            .map(|column| self.domain_of_column(column.id))
             .collect();
         let returns_rows = kind == StatementKind::Select || !query.columns.is_empty();
         let query = Query {
@@ -138,7 +149,9 @@ impl Binder<'_> {
             kind,
             returns_rows,
             origins,
+            domains,
             parameters: self.parameter_types()?,
+            depth,
         })
     }
 

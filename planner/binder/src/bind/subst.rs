@@ -30,6 +30,10 @@ impl Binder<'_> {
     }
 
     fn substitute_at(&mut self, expr: &mut Expr, grouping: &mut Grouping, inside: bool) -> SqlResult<()> {
+        // A constant keeps its value in the grouping sets that leave out an equal key.
+        if matches!(expr.kind, ExprKind::Literal(_)) {
+            return Ok(());
+        }
         if let Some((column, _)) = grouping.groups.iter().find(|(_, group)| same_value(group, expr)) {
             expr.kind = ExprKind::Column(column.id);
             return Ok(());
@@ -49,6 +53,7 @@ impl Binder<'_> {
                     return Ok(());
                 }
                 if grouping.keyed_columns.contains(&id.0) {
+                    self.mean_keyed(id);
                     let column = self.determined_column(expr, grouping);
                     expr.kind = ExprKind::Column(column);
                     return Ok(());

@@ -2,7 +2,7 @@
 
 use sqlparser::ast as sql;
 
-use crate::bound::Expr;
+use crate::bound::{Expr, ExprKind};
 use crate::parse::marker::Marker;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -46,11 +46,19 @@ impl Binder<'_> {
     }
 
     fn bind_target(&mut self, item: &sql::SelectItem, targets: &mut Vec<Target>) -> SqlResult<()> {
+        if let sql::SelectItem::UnnamedExpr(expr) = item
+            && let sql::Expr::QualifiedWildcard(name, _) = super::expr::unparenthesized(expr)
+        {
+            return self.expand_name(name, targets);
+        }
         match item {
-            sql::SelectItem::UnnamedExpr(sql::Expr::QualifiedWildcard(name, _)) => self.expand_name(name, targets),
+            sql::SelectItem::UnnamedExpr(expr) if Marker::NoColumns.is_expr(expr) => Ok(()),
+            // As in PostgreSQL, an alias after a star means nothing.
             sql::SelectItem::UnnamedExpr(sql::Expr::CompoundFieldAccess { root, access_chain })
-                if super::expr::ends_in_star(access_chain) =>
-            {
+            | sql::SelectItem::ExprWithAlias {
+                expr: sql::Expr::CompoundFieldAccess { root, access_chain },
+                ..
+            } if super::expr::ends_in_star(access_chain) => {
                 for (name, expr) in self.bind_row_star(root, access_chain)? {
                     targets.push(Target {
                         name,
@@ -61,9 +69,15 @@ impl Binder<'_> {
                 Ok(())
             }
             sql::SelectItem::UnnamedExpr(expr) => {
-                let name = column_name(expr).unwrap_or_else(|| "?column?".into());
                 let written = expr;
                 let expr = self.bind_expr(expr)?;
+                let name = match (super::expr::unparenthesized(written), &expr.kind) {
+                    (sql::Expr::Subquery(_), ExprKind::Subquery(subquery)) => {
+                        subquery.columns.first().map(|id| self.facts(*id).name.to_string())
+                    }
+                    _ => column_name(written),
+                };
+                let name = name.unwrap_or_else(|| "?column?".into());
                 self.mean_expr(written, &expr);
                 targets.push(Target {
                     name,
@@ -111,9 +125,12 @@ impl Binder<'_> {
                 SqlError::new(SqlState::SYNTAX_ERROR, "SELECT * with no tables specified is not valid").at(position),
             );
         }
-        let columns = visible.into_iter().flat_map(|index| scope.items[index].columns.clone());
+        let columns = visible.iter().flat_map(|index| scope.items[*index].columns.clone());
         let columns: Vec<ItemColumn> = columns.collect();
         let level = self.level();
+        for item in visible {
+            self.need_columns(super::name::Found { level, item });
+        }
         self.expand(columns, level, position, targets);
         Ok(())
     }
@@ -139,11 +156,20 @@ impl Binder<'_> {
         };
         match self.find_relation(schema, &table.value, position)? {
             Some(found) => {
+                self.need_columns(found);
                 let columns = self.scopes[found.level].items[found.item].columns.clone();
                 self.expand(columns, found.level, position, targets);
                 Ok(())
             }
-            None => Err(self.missing_relation(schema, &table.value, position)),
+            None => {
+                let row = self.bind_row_of(&parts)?;
+                targets.extend(self.expand_row(row, position)?.into_iter().map(|(name, expr)| Target {
+                    name,
+                    expr,
+                    hidden: false,
+                }));
+                Ok(())
+            }
         }
     }
 

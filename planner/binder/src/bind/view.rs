@@ -11,6 +11,7 @@ use crate::{SqlError, SqlResult, SqlState};
 use super::Binder;
 use super::position::Source;
 use super::scope::LockTarget;
+use crate::depth::Depth;
 
 impl Binder<'_> {
     /// Binds a view's query in place of its name.
@@ -34,6 +35,9 @@ impl Binder<'_> {
         }
         self.scope().items.push(item);
         let target = keys.map_or(LockTarget::Other("a view"), LockTarget::Subquery);
+        for locked in target.scans() {
+            self.need_if_locked(view, locked.row_key);
+        }
         self.add_lockable(shown, target);
         Ok(query.rel)
     }
@@ -60,7 +64,8 @@ impl Binder<'_> {
         let arguments = self.arguments.take();
         let schema = self.home_schema.replace(view.schema);
         self.views.push(view.id);
-        let query = self.bind_subquery(ast);
+        let query = Depth::of_chain(self.views.len()).check();
+        let query = query.and_then(|_| Depth::of_text(text).run(|| self.bind_subquery(ast)));
         self.views.pop();
         self.home_schema = schema;
         self.ctes = ctes;

@@ -2,13 +2,14 @@
 
 use sqlparser::ast as sql;
 
-use crate::bound::{Expr, ExprKind, Frame, FrameBound, FrameExclusion, FrameUnits, WindowCall};
+use crate::bound::{Expr, ExprKind, Frame, FrameBound, FrameExclusion, FrameUnits, SortKey, WindowCall, visit};
 use crate::parse::marker::{Exclusion, Marker};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use super::Binder;
 use super::context::Context;
+use super::same::same_window_call;
 use super::scope::NamedWindow;
 
 /// A window as it is written: a base, and what is added to it.
@@ -18,6 +19,9 @@ struct Window<'a> {
     frame: Option<&'a sql::WindowFrame>,
     exclude: FrameExclusion,
 }
+
+/// A window's PARTITION BY, ORDER BY and frame, bound.
+type BoundWindow = (Vec<Expr>, Vec<SortKey>, Frame);
 
 impl Binder<'_> {
     /// `f(…) OVER (…)`
@@ -50,15 +54,36 @@ impl Binder<'_> {
         let before = (scope.in_window, scope.no_sets);
         scope.in_window = true;
         scope.no_sets = Some("window");
-        let result = self.bind_window_parts(name, function, over, position);
+        let call = self.bind_window_function(name, function, position);
         let scope = self.scope();
         scope.in_window = before.0;
         scope.no_sets = before.1;
-        let call = result?;
-        let ty = call.call.ty;
-        let column = self.new_column(name, ty);
-        let id = column.id;
-        self.scope().windows.push((column, call));
+        let call = call?;
+        let (partition, order, frame) = self.bind_over_clause(over)?;
+        let ty = call.ty;
+        let call = WindowCall {
+            call,
+            partition,
+            order,
+            frame,
+        };
+        let mut is_volatile = false;
+        visit::window_exprs(&call, &mut |expr| is_volatile |= expr.is_volatile());
+        let scope = self.scope();
+        let is_shared = !is_volatile || scope.context.repeats_targets();
+        let id = match scope
+            .windows
+            .iter()
+            .find(|(_, known)| is_shared && same_window_call(known, &call))
+        {
+            Some((column, _)) => column.id,
+            None => {
+                let column = self.new_column(name, ty);
+                let id = column.id;
+                self.scope().windows.push((column, call));
+                id
+            }
+        };
         Ok(Expr {
             kind: ExprKind::Column(id),
             ty,
@@ -66,24 +91,31 @@ impl Binder<'_> {
         })
     }
 
-    fn bind_window_parts(
-        &mut self,
-        name: &str,
-        function: &sql::Function,
-        over: &sql::WindowType,
-        position: Option<u32>,
-    ) -> SqlResult<WindowCall> {
-        let call = self.bind_window_function(name, function, position)?;
-        let spec = match over {
-            sql::WindowType::WindowSpec(spec) => spec.clone(),
-            sql::WindowType::NamedWindow(name) => {
-                // OVER w takes the window whole, frame included.
-                let window = self.named_window(&name.value, self.at(name.span))?;
-                return self.bind_window(call, &window.spec, None);
-            }
+    fn bind_over_clause(&mut self, over: &sql::WindowType) -> SqlResult<BoundWindow> {
+        // A window's keys are computed below the expression that calls the function, be that a CASE.
+        let no_sets = self.scope().no_sets.take();
+        let window = match over {
+            sql::WindowType::WindowSpec(spec) => self.bind_window(spec),
+            // OVER w takes the window whole, frame included.
+            sql::WindowType::NamedWindow(name) => self
+                .named_window(&name.value, self.at(name.span))
+                .and_then(|window| self.bind_window(&window.spec)),
         };
-        let position = spec.window_name.as_ref().and_then(|name| self.at(name.span));
-        self.bind_window(call, &spec, position)
+        self.scope().no_sets = no_sets;
+        window
+    }
+
+    /// Binds every window of the WINDOW clause: one that no function uses must be valid too.
+    pub(super) fn check_named_windows(&mut self) -> SqlResult<()> {
+        for window in self.scope().named_windows.clone() {
+            // A view of an earlier release may have an invalid one.
+            if self.views.is_empty() {
+                let sets = self.scope().sets.len();
+                self.bind_window(&window.spec)?;
+                self.scope().sets.truncate(sets);
+            }
+        }
+        Ok(())
     }
 
     fn named_window(&mut self, name: &str, position: Option<u32>) -> SqlResult<NamedWindow> {
@@ -97,12 +129,8 @@ impl Binder<'_> {
             })
     }
 
-    fn bind_window(
-        &mut self,
-        call: crate::bound::AggregateCall,
-        spec: &sql::WindowSpec,
-        position: Option<u32>,
-    ) -> SqlResult<WindowCall> {
+    fn bind_window(&mut self, spec: &sql::WindowSpec) -> SqlResult<BoundWindow> {
+        let position = spec.window_name.as_ref().and_then(|name| self.at(name.span));
         let (base, exclude) = base_and_exclusion(spec);
         let mut inherited: Option<sql::WindowSpec> = None;
         if let Some(base) = base {
@@ -140,7 +168,7 @@ impl Binder<'_> {
             frame: spec.window_frame.as_ref(),
             exclude,
         };
-        self.bind_window_clauses(call, window)
+        self.bind_window_clauses(window)
     }
 
     /// A named window with its own base resolved.
@@ -158,10 +186,11 @@ impl Binder<'_> {
         Ok(flat)
     }
 
-    fn bind_window_clauses(&mut self, call: crate::bound::AggregateCall, window: Window<'_>) -> SqlResult<WindowCall> {
+    fn bind_window_clauses(&mut self, window: Window<'_>) -> SqlResult<BoundWindow> {
         let mut partition = Vec::with_capacity(window.partition.len());
         for key in window.partition {
             let expr = self.bind_in(Context::WindowPartition, key)?;
+            self.require_equality(expr.ty, expr.position)?;
             partition.push(self.unknown_to_text(expr)?);
         }
         let mut order = Vec::with_capacity(window.order.len());
@@ -170,19 +199,14 @@ impl Binder<'_> {
             order.push(self.sort_key(expr, &key.options)?);
         }
         let frame = self.bind_frame(window.frame, window.exclude, &order)?;
-        Ok(WindowCall {
-            call,
-            partition,
-            order,
-            frame,
-        })
+        Ok((partition, order, frame))
     }
 
     fn bind_frame(
         &mut self,
         frame: Option<&sql::WindowFrame>,
         exclude: FrameExclusion,
-        order: &[crate::bound::SortKey],
+        order: &[SortKey],
     ) -> SqlResult<Frame> {
         let Some(frame) = frame else {
             return Ok(Frame {
@@ -231,7 +255,7 @@ impl Binder<'_> {
         &mut self,
         bound: &sql::WindowFrameBound,
         units: FrameUnits,
-        order: &[crate::bound::SortKey],
+        order: &[SortKey],
     ) -> SqlResult<FrameBound> {
         use sql::WindowFrameBound as B;
         Ok(match bound {
@@ -247,12 +271,7 @@ impl Binder<'_> {
         })
     }
 
-    fn bind_frame_offset(
-        &mut self,
-        offset: &sql::Expr,
-        units: FrameUnits,
-        order: &[crate::bound::SortKey],
-    ) -> SqlResult<Expr> {
+    fn bind_frame_offset(&mut self, offset: &sql::Expr, units: FrameUnits, order: &[SortKey]) -> SqlResult<Expr> {
         let expr = self.bind_in(Context::WindowFrame, offset)?;
         let (name, target) = match units {
             FrameUnits::Rows => ("ROWS", Type::INT8),
@@ -293,7 +312,7 @@ impl Binder<'_> {
     }
 
     /// The type of a RANGE offset, by the type of the one ORDER BY column.
-    fn range_offset_type(&self, order: &[crate::bound::SortKey], position: Option<u32>) -> SqlResult<Type> {
+    fn range_offset_type(&self, order: &[SortKey], position: Option<u32>) -> SqlResult<Type> {
         let [key] = order else {
             return Err(SqlError::new(
                 SqlState::WINDOWING_ERROR,
@@ -345,6 +364,10 @@ impl Binder<'_> {
                     .at(self.at(other.span)));
                 }
             };
+            // A window builds on an earlier one only, so there is no cycle.
+            if let (Some(base), _) = base_and_exclusion(&spec) {
+                self.named_window(&base, self.find_after(position, &["("]))?;
+            }
             self.scope().named_windows.push(NamedWindow {
                 name: name.value.clone(),
                 spec,

@@ -13,7 +13,7 @@ use crate::functions::Function;
 pub struct ColumnId(pub u32);
 
 /// A typed expression.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Expr {
     /// What it computes.
     pub kind: ExprKind,
@@ -21,6 +21,17 @@ pub struct Expr {
     pub ty: Type,
     /// One-based character position of the token that errors point at.
     pub position: Option<u32>,
+}
+
+impl Clone for Expr {
+    /// Inlining copies expressions whose depth was not measured with the statement's.
+    fn clone(&self) -> Self {
+        crate::depth::grow(|| Self {
+            kind: self.kind.clone(),
+            ty: self.ty,
+            position: self.position,
+        })
+    }
 }
 
 /// What an expression computes.
@@ -254,3 +265,19 @@ pub struct SortKey {
 
 /// Names a shared table for [`crate::bound::Rel`] nodes.
 pub type RelationRef = Arc<crate::catalog::Relation>;
+
+impl Expr {
+    /// The position of each copy of a volatile operand in the conditions of a simple CASE. The copies are one evaluation.
+    pub const CASE_OPERAND: Option<u32> = Some(0);
+
+    /// The same value under a type with the same representation.
+    pub fn relabelled(self, ty: Type) -> Expr {
+        let position = self.position;
+        let kind = match self.kind {
+            // This node applies the modifier of its own type, so it must keep that type.
+            ExprKind::Coerce { .. } if self.ty != ty => ExprKind::Coalesce(vec![self]),
+            kind => kind,
+        };
+        Expr { kind, ty, position }
+    }
+}

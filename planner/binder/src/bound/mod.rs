@@ -11,7 +11,8 @@
 //! ```
 
 pub mod columns;
-pub mod expr;
+pub mod cost;
+mod expr;
 pub mod modify;
 pub mod rel;
 pub mod tables;

@@ -20,6 +20,9 @@ pub struct Modify {
     pub row_columns: Vec<(u16, ColumnId)>,
     /// Column id under which RETURNING sees `tableoid`, if used.
     pub table_oid: Option<ColumnId>,
+    /// Column id under which RETURNING of an INSERT sees `xmax`: 0 in a new row, and a positive number in one that
+    /// ON CONFLICT DO UPDATE locked and changed.
+    pub xmax: Option<ColumnId>,
     /// UPDATE and DELETE of a parent: the column of the source with the oid of the table that a row is in.
     pub source_oid: Option<ColumnId>,
 }

@@ -18,6 +18,7 @@ macro_rules! visitors {
     (@functions $child:ident, $input:ident, $own:ident, $aggregate:ident, $window:ident, $modify:ident, $walk_rel:ident, $walk_expr:ident, $iter:ident, $as_ref:ident, $of_action:ident; $($m:tt)?) => {
         /// Calls `f` with each direct operand of an expression; of a subquery only with its test.
         pub fn $child<'a>(expr: &'a $($m)? Expr, f: &mut dyn FnMut(&'a $($m)? Expr)) {
+            let f = &mut |part: &'a $($m)? Expr| crate::depth::grow(|| f(part));
             match & $($m)? expr.kind {
                 ExprKind::Literal(_)
                 | ExprKind::Parameter(_)
@@ -102,6 +103,7 @@ macro_rules! visitors {
 
         /// Calls `f` with each direct input of a relation; of WITH the definitions first, then the body.
         pub fn $input<'a>(rel: &'a $($m)? Rel, f: &mut dyn FnMut(&'a $($m)? Rel)) {
+            let f = &mut |part: &'a $($m)? Rel| crate::depth::grow(|| f(part));
             match rel {
                 Rel::OneRow
                 | Rel::Scan(_)

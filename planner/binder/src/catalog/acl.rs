@@ -6,6 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::role::{READ_ALL_DATA, WRITE_ALL_DATA};
 use super::{Catalog, Database, Relation, RelationKind, Role, Routine, Schema};
 use crate::eval::SessionView;
 use crate::{SqlError, SqlState};
@@ -13,21 +14,8 @@ use crate::{SqlError, SqlState};
 /// Privileges as bits, in the order of `LETTERS`.
 pub type Privileges = u16;
 
-/// What each privilege is called in a list, and in GRANT.
-const LETTERS: [(char, &str); 12] = [
-    ('a', "INSERT"),
-    ('r', "SELECT"),
-    ('w', "UPDATE"),
-    ('d', "DELETE"),
-    ('D', "TRUNCATE"),
-    ('x', "REFERENCES"),
-    ('t', "TRIGGER"),
-    ('X', "EXECUTE"),
-    ('U', "USAGE"),
-    ('C', "CREATE"),
-    ('T', "TEMPORARY"),
-    ('c', "CONNECT"),
-];
+/// What each privilege is called in a list, and in GRANT. The last two of an `aclitem` are on parameters, which have no lists here.
+const LETTERS: &[(char, &str)] = crate::types::acl_item::PRIVILEGES.split_at(12).0;
 
 /// INSERT
 pub const INSERT: Privileges = 1;
@@ -307,31 +295,6 @@ impl Routine {
 }
 
 impl Catalog {
-    /// A role and all it is a member of, directly or not.
-    pub fn roles_of(&self, role: u32) -> Vec<u32> {
-        let mut roles = vec![role];
-        let mut next = 0;
-        while let Some(member) = roles.get(next).and_then(|role| self.roles.get(role)) {
-            next += 1;
-            for group in &member.member_of {
-                if !roles.contains(group) {
-                    roles.push(*group);
-                }
-            }
-        }
-        roles
-    }
-
-    /// Whether a role has another's rights: it is that role, a member of it, or a superuser.
-    pub fn has_role(&self, role: u32, other: u32) -> bool {
-        self.is_superuser(role) || self.roles_of(role).contains(&other)
-    }
-
-    /// Whether a role is a superuser.
-    pub fn is_superuser(&self, role: u32) -> bool {
-        self.roles.get(&role).is_some_and(|role| role.superuser)
-    }
-
     /// What a role may do with an object, and what of that it may grant.
     pub fn privileges(&self, role: u32, object: Guarded<'_>) -> (Privileges, Privileges) {
         let all = object.class.all();
@@ -351,9 +314,17 @@ impl Catalog {
             .0
             .iter()
             .filter(|item| item.grantee == PUBLIC_ROLE || roles.contains(&item.grantee));
-        let (has, mut grants) = mine.fold((0, 0), |(has, grants), item| {
+        let (mut has, mut grants) = mine.fold((0, 0), |(has, grants), item| {
             (has | item.privileges, grants | item.grantable)
         });
+        for (group, of_relations) in [(READ_ALL_DATA, SELECT), (WRITE_ALL_DATA, INSERT | UPDATE | DELETE)] {
+            has |= match object.class {
+                _ if !roles.contains(&group) => 0,
+                ObjectClass::Table | ObjectClass::Sequence => of_relations & all,
+                ObjectClass::Schema => USAGE,
+                ObjectClass::Database | ObjectClass::Function => 0,
+            };
+        }
         if roles.contains(&object.owner) {
             // An owner can always give back what it took from itself.
             grants = all;
@@ -366,17 +337,28 @@ impl Catalog {
         self.privileges(role, object).0 & wanted != 0
     }
 
+    /// Whether a role can select the rows of a table, directly or through a table that it is a partition of.
+    pub fn may_read(&self, role: u32, table: &Relation) -> bool {
+        let may_select = |table: &Relation| self.may(role, table.guarded(), SELECT);
+        let may_select_id = |id: &u32| self.relations.get(id).is_some_and(|ancestor| may_select(ancestor));
+        may_select(table) || (table.is_partition() && self.ancestors_of(table.id).iter().any(may_select_id))
+    }
+
     /// Whether a session may name what is in a schema.
     pub fn may_look_into(&self, session: &dyn SessionView, schema: &Schema) -> bool {
-        schema.database == 0
-            || schema.is_temporary()
-            || self.may(self.role_id(&session.current_user()), schema.guarded(), USAGE)
+        schema.database == 0 || schema.is_temporary() || self.may(session.current_user_oid(), schema.guarded(), USAGE)
     }
 
     /// The role of a name, as an id; one that is gone has no rights.
     pub fn role_id(&self, name: &str) -> u32 {
         self.role(name).map_or(u32::MAX, |role: &Role| role.id)
     }
+}
+
+/// Whether an error or a system view may show values of a table to the session's current role.
+pub fn may_show(session: &dyn SessionView, table: &Relation) -> bool {
+    let catalog = session.catalog();
+    catalog.is_some_and(|catalog| catalog.may_read(session.current_user_oid(), table))
 }
 
 /// Gives an object to another role, with what the old owner had of it and granted.

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Catalog, IndexSource, Relation};
+use super::{Catalog, Index, IndexSource, Relation};
 use crate::Type;
 
 /// A table's place among its relatives.
@@ -141,6 +141,18 @@ impl Catalog {
             }
         }
         family
+    }
+
+    /// Whether an index covers all rows of its table. That of a partitioned table does once every partition has a valid one
+    /// attached to it; until then it arbitrates no conflict, and no foreign key can reference it.
+    pub fn is_valid_index(&self, table: &Relation, index: &Index) -> bool {
+        let is_covered = |child: &u32| {
+            self.relations.get(child).is_some_and(|child| {
+                let mut indexes = child.indexes.iter();
+                indexes.any(|own| own.origin.parent == Some(index.id) && self.is_valid_index(child, own))
+            })
+        };
+        !table.is_partitioned() || self.children_of(table.id).iter().all(is_covered)
     }
 
     /// The tables above a partition, its parent first and the root last.

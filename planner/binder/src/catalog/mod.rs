@@ -11,9 +11,13 @@
 
 pub mod acl;
 pub mod family;
+mod granularity;
 mod index_labels;
+mod monitoring_columns;
 pub mod relation;
+pub mod role;
 pub mod routine;
+pub mod statistics;
 pub mod system;
 mod system_columns;
 pub mod user_type;
@@ -23,8 +27,10 @@ use std::sync::Arc;
 
 pub use acl::{Acl, Guarded, ObjectClass};
 pub use family::{BoundText, EdgeText, Family, Origin, PartitionKey, PartitionKeyPart, Strategy};
+pub use granularity::LockGranularity;
 pub use index_labels::{distinct_label, expression_label};
 pub use relation::*;
+pub use role::Role;
 pub use routine::{ArgMode, Routine, RoutineArg, RoutineBody};
 pub use user_type::{CompiledCheck, Domain, DomainCheck, UserType, UserTypeKind};
 
@@ -54,6 +60,9 @@ pub const POSTGRES_PUBLIC: u32 = 2201;
 
 /// What the names of schemas of temporary objects begin with; the session's number follows.
 pub const TEMPORARY_PREFIX: &str = "pg_temp_";
+
+/// The setting that stands for a database's REPLICAS in `pg_db_role_setting`, which is how dumps carry it.
+pub const REPLICAS_SETTING: &str = "cambium.replicas";
 
 /// Everything that exists, at one registry version.
 #[derive(Clone, Debug, Default)]
@@ -152,36 +161,6 @@ impl Schema {
     pub fn is_temporary(&self) -> bool {
         self.temporary_session().is_some()
     }
-}
-
-/// A role.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub struct Role {
-    /// `pg_authid.oid`
-    pub id: u32,
-    /// Name.
-    pub name: String,
-    /// SUPERUSER
-    pub superuser: bool,
-    /// LOGIN
-    pub login: bool,
-    /// CREATEDB
-    pub create_database: bool,
-    /// CREATEROLE
-    pub create_role: bool,
-    /// SCRAM-SHA-256 verifier, never the password.
-    pub password: Option<String>,
-    /// Roles it is a member of.
-    pub member_of: Vec<u32>,
-    /// Those of them that it may take others into.
-    #[serde(default)]
-    pub admin_of: Vec<u32>,
-    /// What its sessions begin with, by database; 0 is for all.
-    #[serde(default)]
-    pub settings: BTreeMap<u32, SettingList>,
-    /// Privileges of what it makes.
-    #[serde(default)]
-    pub default_acls: Vec<acl::DefaultAcl>,
 }
 
 impl Catalog {
@@ -311,7 +290,12 @@ impl Catalog {
                 .map(|schema| schema.id)
                 .into_iter()
                 .collect(),
-            None => self.search_path(session),
+            // A temporary function is only found by its qualified name, so that it cannot replace another.
+            None => {
+                let temporary = self.temporary.get(&session.backend_pid());
+                let path = self.search_path(session).into_iter();
+                path.filter(|schema| Some(schema) != temporary).collect::<Vec<u32>>()
+            }
         };
         let ids = schemas
             .iter()

@@ -1,10 +1,13 @@
 //! Relation: a table, view, sequence, index host; its columns, constraints and indexes as the registry stores them.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use storage::Datum;
 
 use super::acl::Acl;
 use super::family::{Family, Origin};
+use super::statistics::TableStatistics;
 use crate::{SqlResult, Type};
 
 /// First OID of user objects, as in PostgreSQL.
@@ -71,12 +74,19 @@ pub struct Relation {
     /// ON COMMIT of a temporary table.
     #[serde(default)]
     pub on_commit: OnCommit,
+    /// The option `lock_granularity`, if it was set; [`Catalog::lock_granularity`](super::Catalog::lock_granularity) has the one
+    /// in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lock_granularity: Option<super::LockGranularity>,
     /// Its place among its relatives: INHERITS, PARTITION BY, PARTITION OF.
     #[serde(default)]
     pub family: Family,
     /// Who may do what with it; the default list if there is none.
     #[serde(default)]
     pub acl: Option<Acl>,
+    /// What ANALYZE found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub statistics: Option<Arc<TableStatistics>>,
     /// Version for plan caches and apply checks; grows with every DDL on the relation.
     pub version: u64,
 }
@@ -185,7 +195,7 @@ pub enum Deferral {
 }
 
 /// What a constraint demands. Columns are positions (attnum - 1).
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConstraintKind {
     /// PRIMARY KEY, kept by the index of this id.
     PrimaryKey {
@@ -212,6 +222,9 @@ pub enum ConstraintKind {
         referenced: Vec<u16>,
         /// ON DELETE.
         on_delete: ReferentialAction,
+        /// The columns listed after ON DELETE SET NULL or SET DEFAULT, as indexes into `columns`; empty means all.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        set_on_delete: Vec<usize>,
         /// ON UPDATE.
         on_update: ReferentialAction,
         /// MATCH FULL instead of MATCH SIMPLE.
@@ -338,6 +351,13 @@ impl Index {
 }
 
 impl Column {
+    /// Whether the catalogs show a default or generation expression. DEFAULT NULL is none, unless it overrides a domain's or has
+    /// a modifier to apply, as in PostgreSQL.
+    pub fn has_default(&self) -> bool {
+        let is_plain = self.domain.is_none() && self.ty.modifier < 0 && !self.generated;
+        self.default.as_deref().is_some_and(|text| text != "NULL" || !is_plain)
+    }
+
     /// A nullable column without default.
     pub fn new(name: String, ty: Type) -> Self {
         Self {
@@ -371,11 +391,13 @@ impl Relation {
             indexes: Vec::new(),
             view: None,
             is_unpopulated: false,
+            statistics: None,
             acl: None,
             check_option: None,
             sequence: None,
             comment: None,
             on_commit: OnCommit::PreserveRows,
+            lock_granularity: None,
             family: Family::default(),
             version: 0,
         }
@@ -384,21 +406,13 @@ impl Relation {
     /// The texts of the expressions over its row: what columns are generated from, checks, and keys of indexes and partitions.
     pub fn row_texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let generated = self.columns.iter_mut().filter(|column| column.generated);
-        let checks = self
-            .constraints
-            .iter_mut()
-            .filter_map(|constraint| match &mut constraint.kind {
-                ConstraintKind::Check { expression } => Some(expression),
-                ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Foreign { .. } => {
-                    None
-                }
-            });
-        let parts = self.family.key.iter_mut().flat_map(|key| &mut key.parts);
-        generated
-            .filter_map(|column| column.default.as_mut())
-            .chain(checks)
-            .chain(self.indexes.iter_mut().flat_map(Index::texts_mut))
-            .chain(parts.filter_map(|part| part.source.text_mut()))
+        let others = condition_and_key_texts(&mut self.constraints, &mut self.indexes, &mut self.family);
+        generated.filter_map(|column| column.default.as_mut()).chain(others)
+    }
+
+    /// As [`Self::row_texts_mut`], without generated columns.
+    pub fn condition_and_key_texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        condition_and_key_texts(&mut self.constraints, &mut self.indexes, &mut self.family)
     }
 
     /// Shows every text it is stored with, and says whether any was changed.
@@ -464,6 +478,23 @@ impl Relation {
     pub fn primary_key(&self) -> Option<&Index> {
         self.indexes.iter().find(|index| index.primary)
     }
+}
+
+fn condition_and_key_texts<'a>(
+    constraints: &'a mut [Constraint],
+    indexes: &'a mut [Index],
+    family: &'a mut Family,
+) -> impl Iterator<Item = &'a mut String> {
+    let checks = constraints
+        .iter_mut()
+        .filter_map(|constraint| match &mut constraint.kind {
+            ConstraintKind::Check { expression } => Some(expression),
+            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Foreign { .. } => None,
+        });
+    let parts = family.key.iter_mut().flat_map(|key| &mut key.parts);
+    checks
+        .chain(indexes.iter_mut().flat_map(Index::texts_mut))
+        .chain(parts.filter_map(|part| part.source.text_mut()))
 }
 
 /// Rows of a system relation, computed when it is scanned.

@@ -2,18 +2,27 @@
 
 use std::sync::{Arc, LazyLock};
 
+use super::monitoring_columns::MONITORING;
 use super::system_columns::DEFINITIONS;
 use super::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, Column, INFORMATION_SCHEMA, PG_CATALOG, Relation, RelationKind};
 use crate::Type;
 use crate::types::{self, oid};
 
-/// Name of the one extension, which is always installed.
+/// Name of the extension that holds the server's own schema. It is always installed.
 pub const EXTENSION_NAME: &str = "cambium";
+/// Name of the extension with statistics of statements, which is always installed too.
+pub const STATEMENTS_EXTENSION_NAME: &str = "pg_stat_statements";
 
 /// Every system relation of this build.
 pub fn relations() -> &'static [Arc<Relation>] {
-    static RELATIONS: LazyLock<Vec<Arc<Relation>>> =
-        LazyLock::new(|| DEFINITIONS.lines().filter_map(define).map(Arc::new).collect());
+    static RELATIONS: LazyLock<Vec<Arc<Relation>>> = LazyLock::new(|| {
+        DEFINITIONS
+            .lines()
+            .chain(MONITORING.lines())
+            .filter_map(define)
+            .map(Arc::new)
+            .collect()
+    });
     &RELATIONS
 }
 
@@ -41,11 +50,13 @@ fn define(line: &str) -> Option<Relation> {
         indexes: Vec::new(),
         view: None,
         is_unpopulated: false,
+        statistics: None,
         acl: None,
         check_option: None,
         sequence: None,
         comment: None,
         on_commit: crate::catalog::OnCommit::PreserveRows,
+        lock_granularity: None,
         family: crate::catalog::Family::default(),
         version: 0,
     })
@@ -72,7 +83,6 @@ fn column_type(name: &str) -> u32 {
     match name {
         "pg_node_tree" => oid::PG_NODE_TREE,
         "inet" | "anyarray" | "pg_lsn" => oid::TEXT,
-        "_aclitem" => oid::TEXT_ARRAY,
         "xid" => oid::INT8,
         name => types::lookup_name(name).unwrap_or(oid::TEXT),
     }

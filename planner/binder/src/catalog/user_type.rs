@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
+use super::{Catalog, Column};
 use crate::eval::SessionView;
 use crate::row_program::RowProgram;
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -27,6 +28,14 @@ pub struct UserType {
 }
 
 impl UserType {
+    /// The checks of a domain; an enum has none.
+    pub fn checks(&self) -> &[DomainCheck] {
+        match &self.kind {
+            UserTypeKind::Domain(domain) => &domain.checks,
+            UserTypeKind::Enum { .. } => &[],
+        }
+    }
+
     /// Shows every text it is stored with, and says whether any was changed.
     ///
     /// # Errors
@@ -69,6 +78,24 @@ pub struct Domain {
     pub not_null: bool,
     /// CHECK (…), over a column `value`.
     pub checks: Vec<DomainCheck>,
+}
+
+impl Catalog {
+    /// The default of a column: its own, or else its domain's.
+    pub fn default_of<'a>(&'a self, column: &'a Column) -> Option<&'a str> {
+        column
+            .default
+            .as_deref()
+            .or_else(|| self.domain_default(column.domain?))
+    }
+
+    /// The default of a domain, or of the nearest one that it is made of.
+    pub fn domain_default(&self, domain: u32) -> Option<&str> {
+        match &self.types.get(&domain)?.kind {
+            UserTypeKind::Domain(own) => own.default.as_deref().or_else(|| self.domain_default(own.parent?)),
+            UserTypeKind::Enum { .. } => None,
+        }
+    }
 }
 
 /// A condition of a domain.

@@ -4,8 +4,10 @@ use std::fmt::Write as _;
 
 use storage::Datum;
 
+use super::forms;
 use super::names::{Name, Names};
 use crate::Type;
+use crate::bound::visit::for_each_expr;
 use crate::bound::{
     AggregateCall, ColumnId, Comparison, Expr, ExprKind, SortKey, Subquery, SubqueryKind, Subscript, WindowCall,
 };
@@ -164,18 +166,37 @@ impl<'a> Deparser<'a> {
         self.names.written.get(&column.position?).map(String::as_str)
     }
 
+    /// Whether [`Self::text`] is SQL that means the expression, in a query whose columns are in [`Names::written`].
+    pub fn is_faithful(&self, expr: &Expr) -> bool {
+        let mut is_faithful = !forms::loses_meaning(expr);
+        for_each_expr(expr, &mut |part| {
+            is_faithful &= match &part.kind {
+                // A row may be a table's, whose fields have names.
+                ExprKind::Subquery(_) | ExprKind::Grouping(_) | ExprKind::Row(_) => false,
+                ExprKind::Column(_) if self.written(part).is_some() => true,
+                ExprKind::Column(column) => match self.names.of(*column) {
+                    Some(Name::Aggregate(call)) => {
+                        let keys = call.order.iter().map(|key| &key.expr);
+                        let mut parts = call.args.iter().chain(keys).chain(&call.filter);
+                        parts.all(|part| self.is_faithful(part))
+                    }
+                    _ => false,
+                },
+                _ => true,
+            };
+        });
+        is_faithful
+    }
+
     fn write(&self, expr: &Expr, out: &mut String) {
+        // Binding changes the type of a value that needs no conversion without adding a node.
+        if let Some(ty) = forms::relabelled_from(expr, self.names, self.session) {
+            return self.write_cast(&Expr { ty, ..expr.clone() }, expr.ty, out);
+        }
         match &expr.kind {
             ExprKind::Literal(value) => self.write_literal(value, expr.ty, out),
             ExprKind::Parameter(number) => {
                 let _ = write!(out, "${}", number + 1);
-            }
-            ExprKind::Column(column) if self.names.is_relabelled(*column, expr.ty) => {
-                let stored = Expr {
-                    ty: Type::new(oid::VARCHAR),
-                    ..expr.clone()
-                };
-                self.write_cast(&stored, Type::TEXT, out);
             }
             ExprKind::Column(column) => match self.written(expr) {
                 Some(written) => out.push_str(written),
@@ -226,7 +247,10 @@ impl<'a> Deparser<'a> {
                     None => out.push_str(" END"),
                 }
             }
-            ExprKind::Coalesce(args) => self.call("COALESCE", args, out),
+            ExprKind::Coalesce(args) => match args.as_slice() {
+                [only] if matches!(only.kind, ExprKind::Coerce { .. }) => self.write(only, out),
+                _ => self.call("COALESCE", args, out),
+            },
             ExprKind::NullIf { left, right, .. } => {
                 out.push_str("NULLIF(");
                 self.write(left, out);
@@ -250,8 +274,16 @@ impl<'a> Deparser<'a> {
                 out.push_str("ARRAY[");
                 self.list(elements, out);
                 out.push(']');
+                if elements.is_empty() {
+                    let _ = write!(out, "::{}", self.type_name(expr.ty));
+                }
             }
-            ExprKind::Row(fields) => self.call("ROW", fields, out),
+            ExprKind::Row(fields) => {
+                self.call("ROW", fields, out);
+                if expr.ty.oid != oid::RECORD {
+                    let _ = write!(out, "::{}", self.type_name(expr.ty));
+                }
+            }
             ExprKind::RowCompare { comparison, pairs } => {
                 let left: Vec<&Expr> = pairs.iter().map(|pair| &pair.left).collect();
                 let right: Vec<&Expr> = pairs.iter().map(|pair| &pair.right).collect();
@@ -262,7 +294,10 @@ impl<'a> Deparser<'a> {
                 out.push_str("))");
             }
             ExprKind::Subscript { base, subscripts } => {
-                self.write(base, out);
+                let is_bare = matches!(base.kind, ExprKind::Column(_) | ExprKind::Field { .. })
+                    && forms::relabelled_from(base, self.names, self.session).is_none();
+                let (open, close) = if is_bare { ("", "") } else { ("(", ")") };
+                self.wrapped(open, base, close, out);
                 for subscript in subscripts {
                     out.push('[');
                     match subscript {
@@ -276,7 +311,11 @@ impl<'a> Deparser<'a> {
                     out.push(']');
                 }
             }
-            ExprKind::Field { base, index } => self.wrapped("(", base, &format!(").f{}", index + 1), out),
+            ExprKind::Field { base, index } => {
+                let name = forms::field(base.ty, *index, self.session).map(|(name, _)| quote_ident(&name));
+                let name = name.unwrap_or_else(|| format!("f{}", index + 1));
+                self.wrapped("(", base, &format!(").{name}"), out);
+            }
             ExprKind::Subquery(subquery) => self.write_subquery(subquery, out),
             ExprKind::Grouping(columns) => {
                 let columns: Vec<String> = columns.iter().map(|column| self.column(*column)).collect();
@@ -285,7 +324,9 @@ impl<'a> Deparser<'a> {
             ExprKind::ConvertIo(base) | ExprKind::ConvertArray { base, .. } => self.write_cast(base, expr.ty, out),
             // The cast to the type says nothing beside the one to its length.
             ExprKind::Coerce { base, .. } => match &base.kind {
-                ExprKind::Call { function, args } if is_cast(function, args[0].ty, base.ty) => {
+                ExprKind::Call { function, args }
+                    if args.first().is_some_and(|arg| is_cast(function, arg.ty, base.ty)) =>
+                {
                     self.write_cast(&args[0], expr.ty, out);
                 }
                 _ => self.write_cast(base, expr.ty, out),
@@ -390,6 +431,7 @@ impl<'a> Deparser<'a> {
     fn type_name(&self, ty: Type) -> String {
         let element = types::element_of(ty.oid);
         let brackets = if element.is_some() { "[]" } else { "" };
+        let ty = if ty.modifier < 0 { Type::new(ty.oid) } else { ty };
         let plain = Type::with_modifier(element.unwrap_or(ty.oid), ty.modifier);
         if plain == Type::new(oid::BPCHAR) {
             // `character` would be read as one character.
@@ -418,6 +460,15 @@ impl<'a> Deparser<'a> {
         {
             return self.write_cast(value, Type::new(domain), out);
         }
+        if let Some(keyword) = forms::keyword(function) {
+            return match args {
+                [] => out.push_str(&keyword),
+                _ => self.call(&keyword, args, out),
+            };
+        }
+        if let Some((field, source)) = forms::extract(function, args) {
+            return self.wrapped(&format!("EXTRACT({field} FROM "), source, ")", out);
+        }
         match (symbol(function, args.len()), args) {
             (Some(symbol), [left, right]) => {
                 self.open(out);
@@ -437,6 +488,9 @@ impl<'a> Deparser<'a> {
                 let _ = write!(out, "{}(", self.function_name(function));
                 for (at, argument) in args.iter().enumerate() {
                     out.push_str(if at > 0 { ", " } else { "" });
+                    if at + 1 == args.len() && forms::is_variadic_array(function, argument) {
+                        out.push_str("VARIADIC ");
+                    }
                     match wants_cast(function, at, argument) {
                         true => self.write_cast(argument, Type::TEXT, out),
                         false => self.write(argument, out),
@@ -503,7 +557,7 @@ impl<'a> Deparser<'a> {
 
     fn write_literal(&self, value: &Datum, ty: Type, out: &mut String) {
         if value.is_null() {
-            let _ = write!(out, "NULL::{}", self.type_name(Type::new(ty.oid)));
+            let _ = write!(out, "NULL::{}", self.type_name(ty));
             return;
         }
         let mut text = String::new();
@@ -522,9 +576,7 @@ impl<'a> Deparser<'a> {
                 let _ = write!(out, "'{}'", text.replace('\'', "''"));
             }
             _ => {
-                let escape = if text.contains('\\') { "E" } else { "" };
-                let text = text.replace('\'', "''").replace('\\', "\\\\");
-                let _ = write!(out, "{escape}'{text}'::{}", self.type_name(ty));
+                let _ = write!(out, "'{}'::{}", text.replace('\'', "''"), self.type_name(ty));
             }
         }
     }

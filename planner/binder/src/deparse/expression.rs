@@ -2,13 +2,17 @@
 //!
 //! `balance >= 0` over a numeric column is `(balance >= (0)::numeric)`, and `balance >= 0::numeric` for readers.
 
-use crate::bind::{OverRelation, Purpose};
+use std::sync::Arc;
+
+use super::forms;
+use crate::bind::{Binder, OverRelation, Purpose};
 use crate::catalog::{Catalog, Relation};
 use crate::deparse::bound::Deparser;
 use crate::deparse::names::Names;
+use crate::depth::Depth;
 use crate::eval::SessionView;
 use crate::types::oid;
-use crate::{Type, stored};
+use crate::{Type, parse, stored};
 
 /// An expression over a table's row. What does not bind any more is shown as it is stored.
 pub fn over(
@@ -19,14 +23,29 @@ pub fn over(
     purpose: Purpose,
     is_pretty: bool,
 ) -> String {
-    match stored::expression_over(catalog, session, table, text, purpose, None) {
-        Ok(bound) => written(session, table, &bound, is_pretty),
-        Err(_) => text.to_string(),
-    }
+    Depth::of_definition(text).run(|| match bound_to_show(catalog, session, table, text, purpose, None) {
+        Some(bound) => written(session, table, &bound, is_pretty),
+        None => stored::text_sql(catalog, session, text),
+    })
+}
+
+/// What a text is bound to, unless it does not bind or would be printed with another meaning.
+fn bound_to_show(
+    catalog: &Catalog,
+    session: &dyn SessionView,
+    table: &Relation,
+    text: &str,
+    purpose: Purpose,
+    target: Option<Type>,
+) -> Option<OverRelation> {
+    // Positions tell the constants that were written from those that binding adds.
+    let (table, tree) = (Arc::new(table.clone()), parse::parse_expression(text).ok()?);
+    let bound = Binder::new(catalog, session, &[]).bind_ast_over(&table, &tree, &text.into(), 0, purpose, target);
+    bound.ok().filter(|bound| !forms::loses_meaning(&bound.expr))
 }
 
 /// A bound expression over a table's row.
-pub fn written(session: &dyn SessionView, table: &Relation, bound: &OverRelation, is_pretty: bool) -> String {
+fn written(session: &dyn SessionView, table: &Relation, bound: &OverRelation, is_pretty: bool) -> String {
     let named = bound
         .columns
         .iter()
@@ -40,44 +59,40 @@ pub fn written(session: &dyn SessionView, table: &Relation, bound: &OverRelation
 
 /// A condition of a domain over this type.
 pub fn over_value(catalog: &Catalog, session: &dyn SessionView, base: Type, text: &str, is_pretty: bool) -> String {
-    let row = crate::domain::value_row(base);
-    let Ok(bound) = stored::expression_over(catalog, session, &row, text, Purpose::Check, None) else {
-        return text.to_string();
-    };
-    let names = Names::default();
-    for (_, id) in &bound.columns {
-        names.set_late(*id, "VALUE".into());
-    }
-    let mut deparser = Deparser::new(&names, session);
-    deparser.pretty = is_pretty;
-    deparser.text(&bound.expr)
+    Depth::of_definition(text).run(|| {
+        let row = crate::domain::value_row(base);
+        let Some(bound) = bound_to_show(catalog, session, &row, text, Purpose::Check, None) else {
+            return stored::text_sql(catalog, session, text);
+        };
+        let names = Names::default();
+        for (_, id) in &bound.columns {
+            names.set_late(*id, "VALUE".into());
+        }
+        let mut deparser = Deparser::new(&names, session);
+        deparser.pretty = is_pretty;
+        deparser.text(&bound.expr)
+    })
 }
 
 /// A column's default; a bare string has the column's type.
 pub fn default(catalog: &Catalog, session: &dyn SessionView, text: &str, column: Type, is_pretty: bool) -> String {
-    let nothing = Relation::system_placeholder();
-    let find = |target| stored::expression_over(catalog, session, &nothing, text, Purpose::Default, target);
-    let bound = match find(None) {
-        Ok(bound) if bound.expr.ty.oid == oid::UNKNOWN || is_string(text) => find(Some(Type::new(column.oid))),
-        other => other,
-    };
-    let Ok(bound) = bound else { return text.to_string() };
-    let names = Names::of_row([]);
-    let mut deparser = Deparser::new(&names, session);
-    deparser.pretty = is_pretty;
-    let written = deparser.text(&bound.expr);
-    match written.as_str() {
-        "current_date()"
-        | "current_timestamp()"
-        | "current_time()"
-        | "localtime()"
-        | "localtimestamp()"
-        | "current_user()"
-        | "session_user()"
-        | "current_catalog()"
-        | "current_role()" => written.trim_end_matches("()").to_uppercase(),
-        _ => written,
-    }
+    Depth::of_definition(text).run(|| {
+        let nothing = Relation::system_placeholder();
+        let find = |target| bound_to_show(catalog, session, &nothing, text, Purpose::Default, target);
+        let bound = match find(None) {
+            Some(bound) if bound.expr.ty.oid == oid::UNKNOWN || text == "NULL" || is_string(text) => {
+                find(Some(Type::new(column.oid)))
+            }
+            other => other,
+        };
+        let Some(bound) = bound else {
+            return stored::text_sql(catalog, session, text);
+        };
+        let names = Names::of_row([]);
+        let mut deparser = Deparser::new(&names, session);
+        deparser.pretty = is_pretty;
+        deparser.text(&bound.expr)
+    })
 }
 
 /// Whether a text is one string constant without a cast.

@@ -2,6 +2,7 @@
 
 pub mod bound;
 pub mod expression;
+mod forms;
 pub mod names;
 pub mod objects;
 pub mod signature;

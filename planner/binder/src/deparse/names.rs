@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use crate::Type;
 use crate::bound::visit::for_each_rel;
 use crate::bound::{AggregateCall, ColumnId, CteId, Expr, OutputColumn, Rel, Subquery, WindowCall};
-use crate::types::oid;
 
 /// What a column is called.
 #[allow(missing_docs, reason = "the parts of a qualified name")]
@@ -47,8 +46,8 @@ impl SubplanName {
 #[derive(Default)]
 pub struct Names {
     columns: AHashMap<ColumnId, Name>,
-    /// Columns of type varchar.
-    varchars: AHashSet<ColumnId>,
+    /// The types that columns are declared with.
+    types: AHashMap<ColumnId, Type>,
     /// The statement reads more than one relation: columns are printed with theirs.
     pub(crate) several: bool,
     /// VERBOSE: with their table always, but for those that a step gives.
@@ -81,18 +80,19 @@ impl Names {
     pub(crate) fn of_row(columns: impl IntoIterator<Item = (ColumnId, String, Type)>) -> Names {
         let mut names = Names::default();
         for (id, column, ty) in columns {
-            if ty.oid == oid::VARCHAR {
-                names.varchars.insert(id);
-            }
+            names.types.insert(id, ty);
             let table = String::new();
             names.columns.insert(id, Name::Column { table, column });
         }
         names
     }
 
-    /// Whether a column is a varchar that stands for a text, which binding does without a word and PostgreSQL writes as a cast.
-    pub(crate) fn is_relabelled(&self, column: ColumnId, ty: Type) -> bool {
-        ty.oid == oid::TEXT && self.varchars.contains(&column)
+    /// The type that a column has where it is made.
+    pub(crate) fn type_of(&self, column: ColumnId) -> Option<Type> {
+        match self.of(column) {
+            Some(Name::Aggregate(call)) => Some(call.ty),
+            _ => self.types.get(&column).copied(),
+        }
     }
 
     /// Adds the names that a relation gives; returns how many relations of FROM it is.
@@ -133,6 +133,7 @@ impl Names {
                 for (column, value) in columns {
                     if !matches!(value.kind, crate::bound::ExprKind::Column(same) if same == column.id) {
                         self.columns.insert(column.id, Name::Value(value.clone()));
+                        self.types.insert(column.id, column.ty);
                     }
                 }
                 0
@@ -220,9 +221,7 @@ impl Names {
     }
 
     fn add_column(&mut self, column: &OutputColumn, table: &str) {
-        if column.ty.oid == oid::VARCHAR {
-            self.varchars.insert(column.id);
-        }
+        self.types.insert(column.id, column.ty);
         // A definition may give its columns on under the same ids: the first name is the one of their origin.
         self.columns.entry(column.id).or_insert_with(|| Name::Column {
             table: table.to_string(),

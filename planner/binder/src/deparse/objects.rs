@@ -59,8 +59,13 @@ pub fn index(
     } else {
         qualified(catalog, relation, true)
     };
+    let only = if relation.is_partitioned() && !is_pretty {
+        "ONLY "
+    } else {
+        ""
+    };
     let mut text = format!(
-        "CREATE {unique}INDEX {} ON {table} USING btree (",
+        "CREATE {unique}INDEX {} ON {only}{table} USING btree (",
         quote_ident(&index.name)
     );
     for i in 0..index.keys.len() {
@@ -191,6 +196,7 @@ pub fn constraint(
             table,
             referenced,
             on_delete,
+            set_on_delete,
             on_update,
             match_full,
         } => {
@@ -213,6 +219,10 @@ pub fn constraint(
                     ReferentialAction::SetDefault => "SET DEFAULT",
                 };
                 let _ = write!(text, " ON {event} {word}");
+            }
+            if !set_on_delete.is_empty() {
+                let set: Vec<u16> = set_on_delete.iter().map(|at| own[*at]).collect();
+                let _ = write!(text, " ({})", columns(relation, &set));
             }
             text
         }

@@ -8,7 +8,7 @@ use crate::Type;
 use crate::catalog::{ArgMode, Catalog, Routine, RoutineArg, RoutineBody};
 use crate::eval::SessionView;
 use crate::functions::{self, Function};
-use crate::parse::marker::to_sql;
+use crate::stored;
 use crate::types::{format_type, oid, reg};
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -130,7 +130,7 @@ impl<'a> Described<'a> {
                         let _ = writeln!(text, "AS {tag}${body}{tag}$");
                     }
                     RoutineBody::Return(expression) => {
-                        let _ = writeln!(text, "RETURN {}", to_sql(expression));
+                        let _ = writeln!(text, "RETURN {}", stored::text_sql(catalog, session, expression));
                     }
                 }
                 text

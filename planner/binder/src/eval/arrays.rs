@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use storage::{Array, Datum};
 
+use crate::types::size;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Most dimensions an array has, as in PostgreSQL.
@@ -22,6 +23,9 @@ pub fn from_elements(element_type: u32, elements: Vec<Datum>) -> Datum {
 /// # Errors
 /// 2202E if their dimensions differ, 54000 beyond six dimensions.
 pub fn from_arrays(element_type: u32, parts: Vec<Datum>) -> SqlResult<Datum> {
+    let length = |part: &Datum| part.as_array().map_or(0, |array| array.elements.len());
+    let (length, bytes) = (parts.iter().map(length).sum::<usize>(), size::content(&parts));
+    let _room = size::admit_array(2 * length, bytes - length * size_of::<Datum>())?;
     let mut inner: Option<Vec<(i32, i32)>> = None;
     let mut elements = Vec::new();
     let mut empty = 0;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use storage::Datum;
 
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, FunctionCall, RowPair, Subquery, SubqueryKind, Subscript};
+use crate::depth::Depth;
 use crate::eval::program::{
     Arithmetic, Binary, Call, Node, PairNode, Program, SubqueryNode, SubqueryUse, SubscriptNode,
 };
@@ -64,9 +65,11 @@ impl<'a> Compiler<'a> {
     pub fn compile(&mut self, expr: &Expr) -> SqlResult<Program> {
         self.has_subquery = false;
         self.is_volatile = false;
-        let root = self.node(expr)?;
+        let depth = Depth::of_expr(expr);
+        let root = depth.run(|| self.node(expr))?;
         Ok(Program {
             root,
+            depth,
             ty: expr.ty,
             has_subquery: self.has_subquery,
             is_volatile: self.is_volatile,
@@ -129,6 +132,12 @@ impl<'a> Compiler<'a> {
                 negated: *negated,
             },
             ExprKind::Case { branches, otherwise } => {
+                if let Some((operand, body)) = without_shared_operand(expr) {
+                    return Ok(Node::Let {
+                        value: self.boxed(&operand)?,
+                        body: self.boxed(&body)?,
+                    });
+                }
                 let branches = branches
                     .iter()
                     .map(|(condition, result)| Ok((self.node(condition)?, self.node(result)?)));
@@ -212,7 +221,8 @@ impl<'a> Compiler<'a> {
     }
 
     fn call(&mut self, function: &'static Function, args: &[Expr], result: Type) -> SqlResult<Node> {
-        if function.is_routine() {
+        // Where evaluation cannot be suspended, as in a default, a function that waits does so on its thread.
+        if function.is_routine() || (super::waits_for_lock(function) && self.host.is_some()) {
             return self.routine(function, args, result);
         }
         let Body::Scalar(body) = function.body else {
@@ -261,7 +271,7 @@ impl<'a> Compiler<'a> {
         })))
     }
 
-    /// A call of a user's function: a subquery that runs it. Evaluation waits for it as for any other.
+    /// A call of a user's function, or of one that waits: a subquery that runs it. Evaluation waits for it as for any other.
     fn routine(&mut self, function: &'static Function, args: &[Expr], result: Type) -> SqlResult<Node> {
         let Some(host) = self.host.as_mut() else {
             return Err(
@@ -540,4 +550,41 @@ pub(crate) fn common_operation(name: &str) -> Option<Common> {
             | "oid"
     );
     known.then_some(Common::Compare(comparison))
+}
+
+/// The volatile operand of a simple CASE, and the CASE with a placeholder for each copy of it.
+fn without_shared_operand(case: &Expr) -> Option<(Expr, Expr)> {
+    /// The copy is the innermost first argument with the mark: casts and the comparison inherit its position.
+    fn take(expr: &mut Expr) -> Option<Expr> {
+        let inner = match &mut expr.kind {
+            ExprKind::Call { args, .. } => args.first_mut().and_then(take),
+            ExprKind::ConvertIo(base) | ExprKind::ConvertArray { base, .. } => take(base),
+            _ => None,
+        };
+        if inner.is_some() || expr.position != Expr::CASE_OPERAND {
+            return inner;
+        }
+        let placeholder = Expr {
+            kind: ExprKind::Placeholder,
+            ty: expr.ty,
+            position: None,
+        };
+        Some(std::mem::replace(expr, placeholder))
+    }
+    let is_shared = |(condition, _): &(Expr, Expr)| match &condition.kind {
+        ExprKind::Call { args, .. } => args
+            .first()
+            .is_some_and(|arg| arg.position == Expr::CASE_OPERAND && arg.is_volatile()),
+        _ => false,
+    };
+    if !matches!(&case.kind, ExprKind::Case { branches, .. } if branches.iter().any(is_shared)) {
+        return None;
+    }
+    let (mut body, mut operand) = (case.clone(), None);
+    if let ExprKind::Case { branches, .. } = &mut body.kind {
+        for (condition, _) in branches {
+            operand = take(condition).or(operand);
+        }
+    }
+    Some((operand?, body))
 }

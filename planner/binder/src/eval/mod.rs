@@ -34,3 +34,9 @@ pub use layout::{Layout, OuterScope};
 pub use program::Program;
 pub use session::{SessionFacts, SessionView};
 pub use subquery::{SubqueryCall, SubqueryRows};
+
+/// Whether a built-in function may wait for another session. Operators await such a call, so that it holds no thread.
+pub fn waits_for_lock(function: &crate::functions::Function) -> bool {
+    let name = function.name.strip_prefix("pg_advisory_");
+    !function.is_routine() && matches!(name, Some("lock" | "lock_shared" | "xact_lock" | "xact_lock_shared"))
+}

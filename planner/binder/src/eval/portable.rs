@@ -77,6 +77,7 @@ impl Node {
             | Node::IsNull { .. }
             | Node::IsTruth { .. }
             | Node::Case { .. }
+            | Node::Let { .. }
             | Node::Coalesce(_)
             | Node::Extreme { .. }
             | Node::InSet { .. }

@@ -6,6 +6,7 @@ use storage::Datum;
 use crate::SqlResult;
 use crate::Type;
 use crate::bound::Comparison;
+use crate::depth::Depth;
 use crate::eval::portable::{self, BinaryWire, CallWire};
 use crate::functions::{CallContext, Function};
 
@@ -18,6 +19,9 @@ pub struct Program {
     pub(crate) ty: Type,
     pub(crate) has_subquery: bool,
     pub(crate) is_volatile: bool,
+    /// Not sent: a portable program is shallow.
+    #[serde(skip)]
+    pub(crate) depth: Depth,
 }
 
 impl Program {
@@ -59,6 +63,7 @@ impl Program {
             ty,
             has_subquery: false,
             is_volatile: false,
+            depth: Depth::default(),
         }
     }
 
@@ -68,6 +73,20 @@ impl Program {
         self
     }
 
+    /// The same program, evaluated only for rows that meet a condition. It is NULL for the others.
+    pub fn guarded_by(&self, condition: &Program) -> Self {
+        Self {
+            depth: self.depth.max(condition.depth),
+            root: Node::Case {
+                branches: Box::new([(condition.root.clone(), self.root.clone())]),
+                otherwise: Box::new(Node::Literal(Datum::Null)),
+            },
+            ty: self.ty,
+            has_subquery: self.has_subquery || condition.has_subquery,
+            is_volatile: self.is_volatile || condition.is_volatile,
+        }
+    }
+
     /// A program with a constant value.
     pub fn literal(value: Datum, ty: Type) -> Self {
         Self {
@@ -75,6 +94,7 @@ impl Program {
             ty,
             has_subquery: false,
             is_volatile: false,
+            depth: Depth::default(),
         }
     }
 }
@@ -166,6 +186,11 @@ pub enum Node {
     Case {
         branches: Box<[(Node, Node)]>,
         otherwise: Box<Node>,
+    },
+    /// Evaluates `value` once, for `body` to read as [`Node::Placeholder`].
+    Let {
+        value: Box<Node>,
+        body: Box<Node>,
     },
     Coalesce(Box<[Node]>),
     NullIf {
@@ -286,6 +311,11 @@ impl Program {
         match conditions {
             [one] => one.clone(),
             several => Self {
+                depth: several
+                    .iter()
+                    .map(|condition| condition.depth)
+                    .max()
+                    .unwrap_or_default(),
                 root: Node::And(several.iter().map(|condition| condition.root.clone()).collect()),
                 ty: Type::BOOL,
                 has_subquery: several.iter().any(Program::has_subquery),
@@ -306,6 +336,7 @@ impl Program {
             ty: Type::UNKNOWN,
             has_subquery: false,
             is_volatile: false,
+            depth: Depth::default(),
         }
     }
 }
@@ -334,6 +365,10 @@ impl Node {
             | Node::Int8 { left, right, .. }
             | Node::IsDistinct { left, right, .. }
             | Node::NullIf { left, right, .. }
+            | Node::Let {
+                value: left,
+                body: right,
+            }
             | Node::ArrayCompare { left, array: right, .. }
             | Node::ConvertArray {
                 base: left,

@@ -18,6 +18,7 @@
 //!  - B2 Pruning never leaves out a partition that [`bounds::Bounds::find`] could give for a row that meets the conditions.
 
 pub mod bounds;
+mod constraint;
 pub mod hash;
 mod lookup3;
 pub mod mapping;
@@ -25,5 +26,6 @@ pub mod routing;
 pub mod text;
 
 pub use bounds::{Bound, Bounds, Edge};
+pub use constraint::PartitionConstraint;
 pub use mapping::Mapping;
 pub use routing::Routing;

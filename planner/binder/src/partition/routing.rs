@@ -106,6 +106,9 @@ impl Routing {
             format!("no partition of relation \"{}\" found for row", table.name),
         )
         .object(|object| name_table(object, table, context.session));
+        if !crate::catalog::acl::may_show(context.session, table) {
+            return error;
+        }
         match self.key(row, context) {
             Ok(key) => {
                 let parts = text::key_parts(catalog, context.session, table).join(", ");

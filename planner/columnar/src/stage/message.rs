@@ -175,3 +175,22 @@ pub(super) fn unpack(schema: Option<&SchemaRef>, bytes: &Bytes) -> SqlResult<Vec
     };
     unpack().map_err(|error| inward(error.into()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_messages() {
+        planner_functions::install();
+        let oid = |name| crate::functions::by_name(name)[0].oid;
+        golden::Layouts::default()
+            .with_number("CallWire", oid("abs"))
+            .with_number("BinaryWire", oid("abs"))
+            .with_number("AggregateWire", oid("sum"))
+            .of::<Ask>()
+            .of::<Answer>()
+            .of::<crate::expression::Yield>()
+            .check("src/stage/golden_messages.txt");
+    }
+}

@@ -32,7 +32,7 @@
 //! ```
 //! [`site`] is the session's side, [`task`] the other one, [`channel`] the crate's way from one to the other over the node port, and
 //! [`codec`] how plans travel. Rows go where they are asked for, a few batches ahead (`turns`): who is slow makes the others wait.
-//! What does not fit into memory meanwhile goes to disk, if DataFusion can put it there; the rest ends the query with 53200.
+//! If a node has no memory for what it must hold meanwhile, the session's node runs the plan again in the row engine.
 
 mod channel;
 mod codec;

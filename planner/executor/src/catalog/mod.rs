@@ -2,6 +2,7 @@
 
 mod claim;
 pub mod registry;
+pub(crate) mod upgrade;
 
 pub use claim::{Claim, claimed};
 pub use planner_binder::catalog::*;

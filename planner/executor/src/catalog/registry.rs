@@ -3,7 +3,6 @@
 //! One table, [`REGISTRY`]; its key is a kind byte and the object's OID, its one column the object as JSON. JSON because
 //! objects grow members between versions of the product, and a registry is small.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use futures::StreamExt;
@@ -166,11 +165,7 @@ pub fn bootstrap(transaction: &Transaction) -> SqlResult<()> {
             login: true,
             create_database: true,
             create_role: true,
-            password: None,
-            member_of: Vec::new(),
-            admin_of: Vec::new(),
-            settings: BTreeMap::new(),
-            default_acls: Vec::new(),
+            ..Role::default()
         }),
     )
 }
@@ -213,7 +208,7 @@ pub fn read(node: &Node, known: Option<&Catalog>) -> SqlResult<Catalog> {
     Ok(catalog)
 }
 
-/// What every catalog holds: the system schemas and their relations.
+/// What every catalog holds: the system schemas, their relations, and the predefined roles.
 static SYSTEM: LazyLock<Catalog> = LazyLock::new(|| {
     let mut catalog = Catalog::default();
     for (id, name) in [
@@ -237,6 +232,7 @@ static SYSTEM: LazyLock<Catalog> = LazyLock::new(|| {
     for relation in system::relations() {
         catalog.add(relation.clone());
     }
+    catalog.roles.extend(Role::predefined().map(|role| (role.id, role)));
     catalog
 });
 

@@ -78,7 +78,7 @@ impl Executor {
             .live_columns()
             .filter(|(at, column)| !column.generated && !columns.contains(at))
         {
-            if let Some(text) = &column.default {
+            if let Some(text) = context.catalog.default_of(column) {
                 defaults.push((at, stored::default(&context.catalog, &*context.session, text, column)?));
             }
         }
@@ -101,6 +101,7 @@ impl Executor {
             check_options: Vec::new(),
             row_columns: Vec::new(),
             table_oid: None,
+            xmax: None,
             source_oid: None,
         };
         let scope = self.scope(context);

@@ -43,7 +43,17 @@ pub struct Extensions {
     pub columnar: &'static dyn ColumnarEngine,
     /// The system relations.
     pub system: &'static dyn SystemRelations,
+    /// Runs a REFRESH MATERIALIZED VIEW in the body of a function.
+    pub refresh: RunDefinition,
 }
+
+/// Runs a definition statement, which is given with its tree.
+pub type RunDefinition = for<'a> fn(
+    &'a Arc<Executor>,
+    &'a StatementContext,
+    &'a crate::parse::Parsed,
+    &'a crate::parse::ddl::Ddl,
+) -> futures::future::BoxFuture<'a, SqlResult<crate::statement::Execution>>;
 
 /// The executor of a node.
 pub struct Executor {
@@ -51,7 +61,7 @@ pub struct Executor {
     pub node: Arc<Node>,
     /// Sequences.
     pub sequences: Sequences,
-    extensions: Extensions,
+    pub(crate) extensions: Extensions,
     catalog: ArcSwapOption<Catalog>,
     programs: Mutex<HashMap<u32, Arc<TableProgram>>>,
     oids: Counter,
@@ -88,6 +98,7 @@ impl Executor {
             transaction.commit().await?;
         } else {
             transaction.rollback().await;
+            crate::catalog::upgrade::resolve_definitions(node).await?;
         }
         crate::sequence::serve(&executor);
         Ok(executor)
@@ -199,7 +210,7 @@ impl Executor {
     /// The default of a column, for SET DEFAULT.
     pub fn default_value(&self, context: &StatementContext, table: &Relation, at: u16) -> SqlResult<Datum> {
         let column = &table.columns[at as usize];
-        let Some(text) = &column.default else {
+        let Some(text) = context.catalog.default_of(column) else {
             return Ok(Datum::Null);
         };
         let program = modify::program::row_program(

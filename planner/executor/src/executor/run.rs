@@ -39,6 +39,7 @@ impl Executor {
             DataPlan::Query(query) => {
                 let plan = query.plan(&*context.session)?;
                 if let Some(keyed) = KeyedPlan::of(plan) {
+                    keyed.count_scan(&*context.session);
                     return Ok(Execution::Ready {
                         columns: columns(),
                         rows: keyed.run(context).await?.into_iter().collect(),

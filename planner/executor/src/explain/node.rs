@@ -206,6 +206,13 @@ impl Measure {
         }
     }
 
+    /// Forgets that the columnar engine began the step.
+    pub fn fall_back(&self) {
+        self.columnar.store(0, Ordering::Relaxed);
+        self.nodes.lock().clear();
+        *self.exchange.lock() = None;
+    }
+
     /// Adds a run that somebody else timed.
     pub fn add_run(&self, rows: u64, nanoseconds: u64) {
         self.loops.fetch_add(1, Ordering::Relaxed);

@@ -6,7 +6,7 @@
 //! ```
 //! Two transactions that add to one number both proceed: neither knows what it adds to, and the order does not matter. That
 //! holds only if nothing else of the statement reads the number (RETURNING, WHERE, CHECK, an index …), which
-//! `run::Runner::derive` sees to, and if adding gives what the expression would have given: exact numbers, within their
+//! `footprint` sees to, and if adding gives what the expression would have given: exact numbers, within their
 //! type, with the digits the sum would have had.
 
 use storage::{Datum, Numeric, Path, Step};
@@ -27,6 +27,16 @@ pub struct Addition<'e> {
     /// Whether it is taken away.
     pub is_negative: bool,
     number: Number,
+    /// What the operand needs each step of the path to lead out of.
+    containers: Vec<Container>,
+}
+
+/// The kind of value that an accessor steps into: `-> 'a'` yields NULL on an array, and `-> 7` on an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Container {
+    Object,
+    Array,
+    Any,
 }
 
 /// What kind of number it is.
@@ -95,6 +105,7 @@ fn column_addition<'e>(column: u16, ty: Type, value: &'e Expr, own: &dyn Fn(Colu
         amount,
         is_negative,
         number,
+        containers: Vec::new(),
     })
 }
 
@@ -110,12 +121,14 @@ fn json_addition<'e>(
     if !matches!(function.name, "jsonb_set" | "jsonb_subscript_set") {
         return None;
     }
-    let [document, path, new, ..] = args.as_slice() else {
+    let [document, path, new, flags @ ..] = args.as_slice() else {
         return None;
     };
+    let is_given = |flag: &Expr| matches!(&flag.kind, ExprKind::Literal(value) if !value.is_null());
+    flags.iter().all(is_given).then_some(())?;
     matches!(&document.kind, ExprKind::Column(id) if own(*id)).then_some(())?;
     let texts = derive::constant_path(path, target.parameters)?;
-    let steps: Vec<Step> = texts.iter().map(|text| Step::Member(text.as_str().into())).collect();
+    let steps: Vec<Step> = texts.iter().map(|text| derive::step(text)).collect::<Option<_>>()?;
     let ExprKind::Call { function, args } = &new.kind else {
         return None;
     };
@@ -123,8 +136,11 @@ fn json_addition<'e>(
     if function.name != "to_jsonb" || steps.is_empty() {
         return None;
     }
-    let is_place =
-        |expr: &Expr| derive::place_of(expr, target.parameters).is_some_and(|(id, at)| own(id) && at == steps);
+    let is_place = |expr: &Expr| {
+        derive::place_of(expr, target.parameters).is_some_and(|(id, at)| own(id) && at == steps)
+            // A place ends before a position without a lock name, and the accessors go on.
+            && containers_of(expr, target).is_some_and(|containers| containers.len() == steps.len())
+    };
     let is_operand = |expr: &Expr| match &expr.kind {
         // The sum has the operand's type: a wider one would have other bounds.
         ExprKind::Call { function, args } if matches!(function.name, "int2" | "int4" | "int8" | "numeric") => {
@@ -138,12 +154,48 @@ fn json_addition<'e>(
         oid::NUMERIC => Number::Json,
         other => Number::integer(other)?,
     };
+    let containers = containers_of(accessor_of(sum, amount)?, target)?;
     Some(Addition {
         path: Path::new(column, steps),
         amount,
         is_negative,
         number,
+        containers,
     })
+}
+
+/// The accessor under the cast in the operand of a sum that is not its amount.
+fn accessor_of<'e>(sum: &'e Expr, amount: &Expr) -> Option<&'e Expr> {
+    let ExprKind::Call { args, .. } = &sum.kind else {
+        return None;
+    };
+    match &args.iter().find(|arg| !std::ptr::eq(*arg, amount))?.kind {
+        ExprKind::Call { args, .. } => args.first(),
+        ExprKind::ConvertIo(text) => Some(text),
+        _ => None,
+    }
+}
+
+/// What each step of a chain of accessors needs.
+fn containers_of(accessor: &Expr, target: Target<'_>) -> Option<Vec<Container>> {
+    let (base, container, count) = match &accessor.kind {
+        ExprKind::Column(_) => return Some(Vec::new()),
+        ExprKind::Subscript { base, subscripts } => (&**base, Container::Any, subscripts.len()),
+        ExprKind::Call { function, args } => match (function.name, args.as_slice()) {
+            ("jsonb_object_field" | "jsonb_object_field_text", [base, _]) => (base, Container::Object, 1),
+            ("jsonb_array_element" | "jsonb_array_element_text", [base, _]) => (base, Container::Array, 1),
+            (_, [base, path]) => (
+                base,
+                Container::Any,
+                derive::constant_path(path, target.parameters)?.len(),
+            ),
+            _ => return None,
+        },
+        _ => return None,
+    };
+    let mut containers = containers_of(base, target)?;
+    containers.extend(std::iter::repeat_n(container, count));
+    Some(containers)
 }
 
 /// The other operand of an addition to what `is_operand` knows, and whether it is taken away.
@@ -227,32 +279,40 @@ impl Addition<'_> {
 
     /// Whether the row holds a number that may be added to.
     pub fn fits(&self, row: &[Datum]) -> bool {
-        let Some(value) = row.get(self.path.column as usize) else {
-            return false;
-        };
-        let number = match value {
+        self.operand(row).is_some()
+    }
+
+    /// Whether the row holds such a number, and the sum is within the increment's bounds.
+    pub fn has_room(&self, row: &[Datum], increment: &AddIncrement) -> bool {
+        let sum = self.operand(row).and_then(|number| number.add(&increment.by).ok());
+        sum.is_some_and(|sum| {
+            increment.min.as_ref().is_none_or(|min| sum >= *min) && increment.max.as_ref().is_none_or(|max| sum <= *max)
+        })
+    }
+
+    fn operand(&self, row: &[Datum]) -> Option<Numeric> {
+        let number = match row.get(self.path.column as usize)? {
             Datum::Jsonb(document) if !self.path.steps.is_empty() => {
                 let mut place = document.view();
-                for step in &self.path.steps {
-                    let Step::Member(name) = step else { return false };
-                    match place.step(name) {
-                        Some(below) => place = below,
-                        None => return false,
-                    }
+                for (step, container) in self.path.steps.iter().zip(&self.containers) {
+                    let Step::Member(name) = step else { return None };
+                    let is_readable = match container {
+                        Container::Object => place.is_object(),
+                        Container::Array => place.is_array(),
+                        Container::Any => true,
+                    };
+                    place = place.step(name).filter(|_| is_readable)?;
                 }
                 place.as_number()
             }
             column => number_of(column),
         };
-        let Some(number) = number.filter(Numeric::is_finite) else {
-            return false;
-        };
-        match self.number {
+        number.filter(Numeric::is_finite).filter(|number| match self.number {
             Number::Integer(min, max) => {
-                number.scale() == 0 && number >= Numeric::from_i64(min) && number <= Numeric::from_i64(max)
+                number.scale() == 0 && *number >= Numeric::from_i64(min) && *number <= Numeric::from_i64(max)
             }
             Number::Numeric(_) | Number::Json => true,
-        }
+        })
     }
 }
 

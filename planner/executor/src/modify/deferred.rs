@@ -19,7 +19,6 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::Datum;
 use storage::key::{KeyOrder, encode_columns};
-use txn::Mode;
 
 use super::foreign_key::Pending;
 use super::index::as_key;
@@ -448,18 +447,7 @@ impl Writer<'_> {
                 let Some(at) = all.position(|known| known.id == constraint) else {
                     return Ok(());
                 };
-                let Err(error) = self.check_child(&program, at, values).await else {
-                    return Ok(());
-                };
-                let ConstraintKind::Foreign { columns, .. } = &program.table.constraints[at].kind else {
-                    return Err(error);
-                };
-                let is_void = error.code() == SqlState::FOREIGN_KEY_VIOLATION
-                    && self
-                        .find_children(&program, columns, values, Mode::Shared)
-                        .await?
-                        .is_empty();
-                if is_void { Ok(()) } else { Err(error) }
+                self.check_remaining(&program, at, values).await
             }
             Check::Parent {
                 child,
@@ -472,7 +460,9 @@ impl Writer<'_> {
                     return Ok(());
                 };
                 let new = is_update.then(Vec::new);
-                self.check_parent(*child, constraint, old, new, (&parent, &table)).await
+                self.check_parent(*child, constraint, old, new, (&parent, &table))
+                    .await
+                    .map(drop)
             }
             Check::Unique { table, value, values } => {
                 if relation(table).is_none() {

@@ -95,7 +95,8 @@ impl Writer<'_> {
     /// 23514
     fn unknown_path(&self, table: &Relation, at: u16, shape: &Shape, path: &[ShapeStep]) -> SqlError {
         let column = &table.columns[usize::from(at)].name;
-        let hint = match nearest(shape, path) {
+        let may_suggest = crate::catalog::acl::may_show(&*self.context.session, table);
+        let hint = match nearest(shape, path).filter(|_| may_suggest) {
             Some(known) => format!("Did you mean \"{}\"?", path_text(&known)),
             None => format!(
                 "Relation cambium.json_paths lists what is known. \

@@ -12,17 +12,16 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::StreamExt;
-use storage::{Datum, Path, Row};
-use txn::{Isolation, Key, KeyRange, LockName, LockRequest, Mode, RowPart};
+use planner_binder::foreign_key::{KeyPair, referenced_key};
+use storage::{Datum, Row};
+use txn::{Key, LockName, LockRequest, Mode, RowPart};
 
 use super::index::{self, Entry};
 use super::program::TableProgram;
 use super::violation::{describe_values, name_table};
-use super::writer::{Change, Writer, primary_key, row_lock};
-use crate::catalog::{Constraint, ConstraintKind, Index, IndexSource, ReferentialAction, Relation};
+use super::writer::{Writer, primary_key, row_lock};
+use crate::catalog::{Constraint, ConstraintKind, Index, Relation};
 use crate::partition::Mapping;
-use crate::partition::routing::members;
 use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -115,8 +114,9 @@ impl ForeignKeyQueue {
         old: &Row,
         new: &Row,
     ) {
-        self.child(program, new, Some(old));
+        // Actions come first: in a table that references itself they may change the values that need a parent.
         self.parent(context, program, old, Some(new));
+        self.child(program, new, Some(old));
     }
 
     /// A row went from one partition to another. Whoever refers to the table both belong to sees it changed.
@@ -170,7 +170,7 @@ impl ForeignKeyQueue {
                     }
                     let old = pick(&before, referenced);
                     let new = after.as_ref().map(|after| pick(after, referenced));
-                    if new.as_ref() == Some(&old) || old.iter().any(Datum::is_null) {
+                    if new.as_ref().is_some_and(|new| is_unchanged(&old, new)) || old.iter().any(Datum::is_null) {
                         continue;
                     }
                     self.pending.push_back(Pending::Parent {
@@ -187,18 +187,7 @@ impl ForeignKeyQueue {
     }
 }
 
-/// A row that refers to another.
-struct Child {
-    program: Arc<TableProgram>,
-    /// The columns it does that with.
-    columns: Vec<u16>,
-    key: Key,
-    row: Row,
-    /// Number of its columns that are stored.
-    stored_width: usize,
-}
-
-fn pick(row: &[Datum], columns: &[u16]) -> Vec<Datum> {
+pub(super) fn pick(row: &[Datum], columns: &[u16]) -> Vec<Datum> {
     columns
         .iter()
         .map(|at| row.get(*at as usize).cloned().unwrap_or(Datum::Null))
@@ -224,11 +213,19 @@ impl Writer<'_> {
         if self.queue.pending.is_empty() {
             return Ok(());
         }
+        // A new constraint is validated whatever the session's replication role.
+        if !self.is_immediate && !self.context.session.enforces_foreign_keys() {
+            self.queue
+                .pending
+                .retain(|pending| matches!(pending, Pending::Unique { .. }));
+        }
         // While the statement waited for locks, somebody may have made other tables refer to the rows, or be partitions.
         if !self.context.catalog.is_private {
             self.context.catalog = self.executor.catalog().await?;
         }
         let mut orphans = self.writes.lock().orphans.take();
+        // An action may change or delete a row whose check is still queued.
+        let mut has_acted = false;
         let mut left = self.queue.pending.len() + CASCADES_MAX;
         while let Some(pending) = self.queue.pending.pop_front() {
             left -= 1;
@@ -253,7 +250,10 @@ impl Writer<'_> {
                     constraint,
                     values,
                 } => {
-                    let checked = self.check_child(&program, constraint, &values).await;
+                    let checked = match has_acted {
+                        true => self.check_remaining(&program, constraint, &values).await,
+                        false => self.check_child(&program, constraint, &values).await,
+                    };
                     match (checked, &mut orphans) {
                         (Err(error), Some(orphans)) if error.code() == SqlState::FOREIGN_KEY_VIOLATION => {
                             orphans.pending.push_back(Pending::Child {
@@ -273,7 +273,8 @@ impl Writer<'_> {
                     parent,
                     table,
                 } => {
-                    self.check_parent(child, constraint, &old, new, (&parent, &table))
+                    has_acted |= self
+                        .check_parent(child, constraint, &old, new, (&parent, &table))
                         .await?;
                 }
             }
@@ -282,12 +283,26 @@ impl Writer<'_> {
         Ok(())
     }
 
-    pub(super) async fn check_child(
+    /// As [`Self::check_child`], for values that may be gone from the table since.
+    pub(super) async fn check_remaining(
         &mut self,
-        program: &TableProgram,
+        program: &Arc<TableProgram>,
         constraint: usize,
         values: &[Datum],
     ) -> SqlResult<()> {
+        let checked = self.check_child(program, constraint, values).await;
+        let (Err(error), ConstraintKind::Foreign { columns, .. }) =
+            (&checked, &program.table.constraints[constraint].kind)
+        else {
+            return checked;
+        };
+        if error.code() == SqlState::FOREIGN_KEY_VIOLATION && !self.has_row_with(program, columns, values).await? {
+            return Ok(());
+        }
+        checked
+    }
+
+    async fn check_child(&mut self, program: &TableProgram, constraint: usize, values: &[Datum]) -> SqlResult<()> {
         let constraint = &program.table.constraints[constraint];
         let ConstraintKind::Foreign {
             columns,
@@ -300,10 +315,10 @@ impl Writer<'_> {
         };
         let parent = self.executor.program(&self.context, *table)?;
         let has_null = values.iter().any(Datum::is_null);
+        let pairs = KeyPair::of(&constraint.kind, &program.table, &parent.table);
         if !has_null
-            && self
-                .find_parent(&parent, referenced, columns, &program.table, values)
-                .await?
+            && let Some(key) = referenced_key(&pairs, values, &*self.context.session)
+            && self.find_parent(&parent, referenced, &key).await?
         {
             return Ok(());
         }
@@ -327,25 +342,19 @@ impl Writer<'_> {
             .collect();
         let types = columns.iter().map(|at| program.table.columns[*at as usize].ty);
         let shown = describe_values(values.iter().zip(types), &self.eval_context());
-        let names = names.join(", ");
-        Err(error.detail(format!(
-            "Key ({names})=({shown}) is not present in table \"{}\".",
-            parent.table.name
-        )))
+        let key = super::violation::key(&program.table, &names.join(", "), &shown, &self.eval_context());
+        Err(error.detail(format!("{key} is not present in table \"{}\".", parent.table.name)))
     }
 
-    /// Locks the parent's identity and says whether it exists.
-    async fn find_parent(
+    /// Locks the parent's identity and says whether it exists. `values` have the parent's types.
+    pub(super) async fn find_parent(
         &mut self,
         parent: &Arc<TableProgram>,
         referenced: &[u16],
-        columns: &[u16],
-        child: &Relation,
         values: &[Datum],
     ) -> SqlResult<bool> {
-        let values = self.as_types_of(&parent.table, referenced, child, columns, values)?;
         let mut row = vec![Datum::Null; parent.table.columns.len()];
-        for (at, value) in referenced.iter().zip(&values) {
+        for (at, value) in referenced.iter().zip(values) {
             row[*at as usize] = value.clone();
         }
         // A unique key of a partitioned table has the partition key in it.
@@ -409,339 +418,16 @@ impl Writer<'_> {
             .await?;
         Ok(true)
     }
-
-    /// Casts key values from one side's column types to the other's (integer to bigint and the like).
-    fn as_types_of(
-        &self,
-        target: &Relation,
-        target_columns: &[u16],
-        source: &Relation,
-        source_columns: &[u16],
-        values: &[Datum],
-    ) -> SqlResult<Vec<Datum>> {
-        let context = self.eval_context();
-        values
-            .iter()
-            .zip(target_columns.iter().zip(source_columns))
-            .map(|(value, (to, from))| {
-                let (to, from) = (target.columns[*to as usize].ty, source.columns[*from as usize].ty);
-                crate::functions::convert(value, from, to, context.session)
-            })
-            .collect()
-    }
-
-    pub(super) async fn check_parent(
-        &mut self,
-        child: u32,
-        constraint: u32,
-        old: &[Datum],
-        new: Option<Vec<Datum>>,
-        (parent, lost_in): (&Arc<Relation>, &Relation),
-    ) -> SqlResult<()> {
-        let program = self.executor.program(&self.context, child)?;
-        let Some(constraint) = program
-            .table
-            .constraints
-            .iter()
-            .find(|known| known.id == constraint)
-            .cloned()
-        else {
-            return Ok(());
-        };
-        let ConstraintKind::Foreign {
-            columns,
-            referenced,
-            on_delete,
-            on_update,
-            ..
-        } = &constraint.kind
-        else {
-            return Ok(());
-        };
-        let values = self.as_types_of(&program.table, columns, parent, referenced, old)?;
-        let action = if new.is_some() { on_update } else { on_delete };
-        // A child that only has to be there may be changed meanwhile: what is committed counts.
-        let is_kept = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
-        let lock = if is_kept { Mode::Shared } else { Mode::Exclusive };
-        let mut children = self.children_of(&program, columns, &values, lock).await?;
-        if !is_kept && !children.is_empty() {
-            for child in children {
-                self.check_seen(child.program.table.id, &child.key).await?;
-                self.follow(child, *action, new.as_deref(), parent, referenced).await?;
-            }
-            self.context.transaction.next_command();
-            if *action != ReferentialAction::SetDefault {
-                return Ok(());
-            }
-            // The default may be what the parent has lost.
-            children = self.children_of(&program, columns, &values, Mode::Shared).await?;
-        }
-        if children.is_empty() {
-            return Ok(());
-        }
-        // But for RESTRICT, another row may take the parent's place before the statement ends.
-        let parent_program = self.executor.program(&self.context, parent.id)?;
-        if *action != ReferentialAction::Restrict
-            && self
-                .find_parent(&parent_program, referenced, columns, &program.table, &values)
-                .await?
-        {
-            return Ok(());
-        }
-        Err(self.still_referenced((parent, lost_in), &program.table, &constraint, referenced, old))
-    }
-
-    /// As [`Self::find_children`], in all partitions of the table.
-    async fn children_of(
-        &mut self,
-        program: &Arc<TableProgram>,
-        columns: &[u16],
-        values: &[Datum],
-        lock: Mode,
-    ) -> SqlResult<Vec<Child>> {
-        let mut places = vec![(program.clone(), columns.to_vec())];
-        if program.routing.is_some() {
-            places.clear();
-            for leaf in members(&self.context.catalog, &program.table)?.tables {
-                let leaf = self.executor.program(&self.context, leaf.id)?;
-                let mapping = Mapping::between(&program.table, &leaf.table);
-                let placed = columns.iter().filter_map(|at| mapping.place(*at)).collect();
-                places.push((leaf, placed));
-            }
-        }
-        let mut children = Vec::new();
-        for (program, columns) in places {
-            for (key, row, stored_width) in self.find_children(&program, &columns, values, lock).await? {
-                children.push(Child {
-                    program: program.clone(),
-                    columns: columns.clone(),
-                    key,
-                    row,
-                    stored_width,
-                });
-            }
-        }
-        Ok(children)
-    }
-
-    /// A row that the transaction's snapshot does not show cannot follow its parent.
-    async fn check_seen(&self, table: u32, key: &Key) -> SqlResult<()> {
-        let transaction = &self.context.transaction;
-        if transaction.isolation() != Isolation::RepeatableRead || transaction.get(table, key).await?.is_some() {
-            return Ok(());
-        }
-        Err(SqlError::new(
-            SqlState::SERIALIZATION_FAILURE,
-            "could not serialize access due to concurrent update",
-        ))
-    }
-
-    fn still_referenced(
-        &self,
-        (parent, lost_in): (&Relation, &Relation),
-        child: &Relation,
-        constraint: &Constraint,
-        referenced: &[u16],
-        old: &[Datum],
-    ) -> SqlError {
-        let names: Vec<&str> = referenced
-            .iter()
-            .map(|at| parent.columns[*at as usize].name.as_str())
-            .collect();
-        let types = referenced.iter().map(|at| parent.columns[*at as usize].ty);
-        let shown = describe_values(old.iter().zip(types), &self.eval_context());
-        // PostgreSQL has a constraint of its own for each partition of the parent, named after the one on the parent.
-        let mut name = constraint.name.clone();
-        if lost_in.id != parent.id {
-            let family = self.context.catalog.family_of(parent.id);
-            let number = family.iter().position(|member| *member == lost_in.id).unwrap_or(1);
-            name = format!("{name}{number}");
-        }
-        SqlError::new(
-            SqlState::FOREIGN_KEY_VIOLATION,
-            format!(
-                "update or delete on table \"{}\" violates foreign key constraint \"{name}\" on table \"{}\"",
-                lost_in.name, child.name
-            ),
-        )
-        .detail(format!(
-            "Key ({})=({shown}) is still referenced from table \"{}\".",
-            names.join(", "),
-            child.name
-        ))
-        .object(|object| {
-            name_table(object, child, &*self.context.session);
-            object.constraint = Some(name.clone());
-        })
-    }
-
-    /// Child rows with these values: kept where they are (S on their identity), or locked as a whole. Each comes with the
-    /// number of its columns that are stored.
-    pub(super) async fn find_children(
-        &mut self,
-        program: &Arc<TableProgram>,
-        columns: &[u16],
-        values: &[Datum],
-        mode: Mode,
-    ) -> SqlResult<Vec<(Key, Row, usize)>> {
-        let table = program.table.id;
-        let candidates = self.child_candidates(program, columns, values).await?;
-        let mut children = Vec::new();
-        for key in candidates {
-            let part = if mode == Mode::Shared {
-                RowPart::Identity
-            } else {
-                RowPart::Row
-            };
-            self.lock(vec![row_lock(table, &key, part, mode)]).await?;
-            let Some(mut row) = self.context.transaction.read_newest(table, &key).await? else {
-                continue;
-            };
-            let stored_width = program.complete(&mut row);
-            if pick(&row, columns) == values {
-                children.push((key, row, stored_width));
-            }
-        }
-        Ok(children)
-    }
-
-    /// Child rows that have, or had a moment ago, these values. Nothing keeps others from coming, and nothing has to: whoever
-    /// writes one locks the parent's key before it commits, which this transaction holds, and finds the parent gone. Who has
-    /// locked it before has committed by now, and is seen.
-    async fn child_candidates(
-        &mut self,
-        program: &Arc<TableProgram>,
-        columns: &[u16],
-        values: &[Datum],
-    ) -> SqlResult<Vec<Key>> {
-        let table = program.table.id;
-        let indexed = program
-            .indexes
-            .iter()
-            .find(|index| index.predicate.is_none() && starts_with(&index.index, columns));
-        let mut keys = Vec::new();
-        if let Some(indexed) = indexed {
-            let by_position: Vec<Datum> = indexed
-                .index
-                .keys
-                .iter()
-                .take(columns.len())
-                .filter_map(|key| match key.source {
-                    IndexSource::Column(at) => columns
-                        .iter()
-                        .position(|column| *column == at)
-                        .map(|i| values[i].clone()),
-                    IndexSource::Expression(_) => None,
-                })
-                .collect();
-            let from = index::encode(&indexed.index, &by_position)?;
-            let to = storage::key::prefix_end(&from).map(Into::into);
-            let range = KeyRange { from: Some(from), to };
-            let mut entries =
-                self.context
-                    .transaction
-                    .scan_index_newest(table, indexed.index.id, indexed.index.unique, range);
-            while let Some(batch) = entries.next().await {
-                keys.extend(batch?.into_iter().map(|(_, key)| key));
-            }
-            return Ok(keys);
-        }
-        let mut rows = self.context.transaction.scan_newest(table, KeyRange::default(), false);
-        while let Some(batch) = rows.next().await {
-            for (key, mut row) in batch? {
-                program.complete(&mut row);
-                if pick(&row, columns) == values {
-                    keys.push(key);
-                }
-            }
-        }
-        Ok(keys)
-    }
-
-    async fn follow(
-        &mut self,
-        child: Child,
-        action: ReferentialAction,
-        new: Option<&[Datum]>,
-        parent: &Relation,
-        referenced: &[u16],
-    ) -> SqlResult<()> {
-        let Child {
-            program,
-            columns,
-            key,
-            row,
-            stored_width,
-        } = &child;
-        let mut changed = row.clone();
-        match (action, new) {
-            (ReferentialAction::Cascade, None) => return self.delete(program, key, row).await,
-            (ReferentialAction::Cascade, Some(new)) => {
-                let values = self.as_types_of(&program.table, columns, parent, referenced, new)?;
-                for (at, value) in columns.iter().zip(values) {
-                    changed[*at as usize] = value;
-                }
-            }
-            (ReferentialAction::SetDefault, _) => {
-                for at in columns {
-                    changed[*at as usize] = self.executor.default_value(&self.context, &program.table, *at)?;
-                }
-            }
-            (ReferentialAction::SetNull | ReferentialAction::NoAction | ReferentialAction::Restrict, _) => {
-                for at in columns {
-                    changed[*at as usize] = Datum::Null;
-                }
-            }
-        }
-        if program.table.is_partition() && !self.belongs(program, &changed)? {
-            let ancestors = self.context.catalog.ancestors_of(program.table.id);
-            let root = ancestors.last().copied().unwrap_or(program.table.id);
-            let root = self.executor.program(&self.context, root)?;
-            self.move_row(&root, program, key, row, &changed).await?;
-            return Ok(());
-        }
-        let context = self.eval_context();
-        program.generate(&mut changed, &context)?;
-        program.check(&changed, &context)?;
-        let paths: Vec<Path> = columns
-            .iter()
-            .copied()
-            .chain(program.generated.iter().map(|(at, _)| *at))
-            .map(|column| Path {
-                column,
-                steps: Vec::new(),
-            })
-            .collect();
-        self.update(
-            program,
-            key,
-            Change {
-                paths: &paths,
-                additions: &[],
-                old: row,
-                stored_width: *stored_width,
-                new: changed,
-            },
-        )
-        .await?;
-        Ok(())
-    }
 }
 
 fn is_index_on(index: &Index, columns: &[u16]) -> bool {
-    index.keys.len() == columns.len() && starts_with(index, columns)
+    index.predicate.is_none() && index.keys.len() == columns.len() && columns.iter().all(|at| index.uses_column(*at))
 }
 
-/// Whether the index's first keys are these columns, in any order.
-fn starts_with(index: &Index, columns: &[u16]) -> bool {
-    let leading: Vec<u16> = index
-        .keys
-        .iter()
-        .take(columns.len())
-        .filter_map(|key| match key.source {
-            IndexSource::Column(at) => Some(at),
-            IndexSource::Expression(_) => None,
-        })
-        .collect();
-    leading.len() == columns.len() && columns.iter().all(|column| leading.contains(column))
+/// Whether an update left a key as it was written: 4.0 and 4.00 are equal, but a cascade copies the difference.
+fn is_unchanged(old: &[Datum], new: &[Datum]) -> bool {
+    old.iter().zip(new).all(|pair| match pair {
+        (Datum::Numeric(old), Datum::Numeric(new)) => old.to_string() == new.to_string(),
+        (old, new) => old == new,
+    })
 }

@@ -19,9 +19,9 @@ use storage::{Datum, Path, Row};
 use txn::{Key, Mode, RowPart};
 
 use super::derive::{self, Target};
+use super::footprint::{self, Derived, Extent};
 use super::plan::{MergePlace, MergePlan};
 use super::run::Runner;
-use super::target::{self, Derived};
 use super::writer::Arbiters;
 use crate::bound::{MergeAction, MergeActionKind, ModifyKind};
 use crate::relational::RowEvaluator;
@@ -150,7 +150,13 @@ impl<'a> Runner<'a> {
         if plan.oid_at.is_some() || changing.clone().any(|action| action.is_delete() || action.moves) {
             return Some(Wants::Part(RowPart::Row, Mode::Exclusive));
         }
-        let written = changing.flat_map(|action| target::written_paths(&action.derived));
+        if changing
+            .clone()
+            .any(|action| self.extent(&action.derived) == Extent::Data)
+        {
+            return Some(Wants::Part(RowPart::Data, Mode::Exclusive));
+        }
+        let written = changing.flat_map(|action| footprint::written_paths(&action.derived));
         Some(Wants::Paths(derive::minimal(written.collect())))
     }
 

@@ -6,21 +6,26 @@
 //!               ─► buffer path operations ─► at the end of the statement: foreign keys
 //! ```
 //!
-//! [`mod@derive`] turns bound expressions into read and write paths ([`add`]: into additions), `target` locks them row by row,
-//! [`program`] compiles what a table demands of its rows and [`plan`] what a statement evaluates, [`writer`] writes one row with its index entries, [`foreign_key`] checks and cascades, [`deferred`] keeps what COMMIT looks at, `route` finds the partitions of rows, [`mod@run`] and `merge` drive a statement.
+//! [`mod@derive`] turns bound expressions into read and write paths ([`add`]: into additions), `footprint` decides what to lock, `target` locks it row by row, `apply` makes the delta,
+//! [`program`] compiles what a table demands of its rows and [`plan`] what a statement evaluates, [`writer`] writes one row with its index entries, [`foreign_key`] checks and `referential_action` cascades, [`deferred`] keeps what COMMIT looks at, `route` finds the partitions of rows, [`mod@run`] and `merge` drive a statement.
 
 pub mod add;
+mod apply;
 pub mod deferred;
+pub mod delta;
 mod documents;
+mod footprint;
 pub mod foreign_key;
 pub mod index;
 mod merge;
 pub mod parts;
 pub mod plan;
 pub mod program;
+mod referential_action;
 mod route;
 pub mod run;
 mod target;
+mod upsert;
 pub mod violation;
 pub mod writer;
 

@@ -6,9 +6,9 @@
 use storage::Path;
 use storage::path::Parts;
 
-use super::derive::{PathWrite, PathWriteKind};
+use super::derive::{self, PathWrite, PathWriteKind};
+use super::footprint::Derived;
 use super::program::TableProgram;
-use super::target::Derived;
 use crate::catalog::ConstraintKind;
 use crate::types::oid;
 
@@ -54,6 +54,13 @@ pub(super) fn of_update(program: &TableProgram, derived: &[Derived<'_>], read: &
 
 /// Adds what a write resolves against, and the values it leaves as they are where it writes.
 pub fn add_write(parts: &mut Parts, column: u16, write: &PathWrite) {
+    if write
+        .steps
+        .iter()
+        .any(|text| !text.starts_with('-') && derive::step(text).is_none())
+    {
+        return parts.add(&write.reach(column));
+    }
     let path = Path::new(
         column,
         write

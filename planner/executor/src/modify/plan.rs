@@ -6,8 +6,8 @@ use ahash::AHashMap;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 
+use super::footprint::Derived;
 use super::program::{TableProgram, row_layout};
-use super::target::Derived;
 use crate::Executor;
 use crate::bound::columns::for_each_column;
 use crate::bound::{
@@ -442,7 +442,7 @@ impl ModifyPlan {
             None
         } else {
             let mut layout = row_layout(&program.table, &modify.row_columns);
-            if let Some(column) = modify.table_oid {
+            for column in modify.xmax.into_iter().chain(modify.table_oid) {
                 layout.push(column);
             }
             Some(compile(&layout, &mut modify.returning.iter().map(|(_, expr)| expr))?)

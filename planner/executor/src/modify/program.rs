@@ -25,12 +25,27 @@ pub struct TableProgram {
     pub checks: Vec<(String, RowProgram)>,
     /// Indexes other than the primary key.
     pub indexes: Vec<IndexProgram>,
+    /// Whatever is computed from the row or constrains it; generated columns come first.
+    pub(super) dependents: Vec<Dependent>,
     /// Columns of type jsonb.
     pub(super) documents: Vec<DocumentColumn>,
     /// Where the rows of a partitioned table belong.
     pub routing: Option<Routing>,
     /// Values of rows written before a column was added.
     missing: Vec<(u16, Datum)>,
+}
+
+/// A generated column, constraint or index: when one of the paths that it reads is written, all of them must stand still.
+pub(super) struct Dependent {
+    pub(super) reads: Vec<Path>,
+    /// The column that it fills, if it is a generated one.
+    pub(super) generates: Option<u16>,
+}
+
+impl Dependent {
+    pub(super) fn is_touched(&self, is_written: impl Fn(&Path) -> bool) -> bool {
+        self.reads.iter().any(is_written)
+    }
 }
 
 /// Keys of an index as programs.
@@ -66,6 +81,7 @@ impl TableProgram {
             generated: Vec::new(),
             checks: Vec::new(),
             indexes: Vec::new(),
+            dependents: Vec::new(),
             documents: documents::columns_of(table),
             routing: Routing::new(catalog, session, table)?,
             missing: Vec::new(),
@@ -122,7 +138,34 @@ impl TableProgram {
                 predicate,
             });
         }
+        program.dependents = program.find_dependents();
         Ok(program)
+    }
+
+    fn find_dependents(&self) -> Vec<Dependent> {
+        let generated = self.generated.iter().map(|(at, generated)| Dependent {
+            reads: generated.reads.clone(),
+            generates: Some(*at),
+        });
+        let checks = self.checks.iter().map(|(_, check)| check.reads.clone());
+        // Whatever its checks are now: adding one does not change the table's version.
+        let domains = self.table.live_columns().filter(|(_, column)| column.domain.is_some());
+        let domains = domains.map(|(at, _)| vec![Path::column(at)]);
+        let indexes = self.indexes.iter().map(|index| index.reads().cloned().collect());
+        // A parent is looked for by all columns of its key, those that stay too.
+        let foreign = self
+            .table
+            .constraints
+            .iter()
+            .filter_map(|constraint| match &constraint.kind {
+                ConstraintKind::Foreign { columns, .. } if columns.len() > 1 => {
+                    Some(columns.iter().copied().map(Path::column).collect())
+                }
+                _ => None,
+            });
+        let others = checks.chain(domains).chain(indexes).chain(foreign);
+        let others = others.map(|reads| Dependent { reads, generates: None });
+        generated.chain(others).collect()
     }
 
     /// Completes a stored row: columns added since it was written get their missing values. Returns the number of

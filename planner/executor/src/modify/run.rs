@@ -10,12 +10,13 @@ use storage::{Datum, Path, Row};
 use txn::{Isolation, Key, Mode, RowPart};
 
 use super::derive::{self, Target};
+use super::footprint::{self, Derived, Extent};
 use super::parts;
 use super::plan::{ChangePlace, InsertPlace, InsertSource, KindPlan, ModifyPlan};
 use super::program::TableProgram;
-use super::target::{self, Derived, LockedTarget, Place};
+use super::target::LockedTarget;
 use super::violation;
-use super::writer::{Arbiters, Change, Inserted, StatementWrites, Writer, row_lock};
+use super::writer::{Arbiters, Inserted, StatementWrites, Writer};
 use crate::Executor;
 use crate::bound::{Assignment, ColumnId, Modify, ModifyKind};
 use crate::catalog::Relation;
@@ -144,7 +145,7 @@ impl<'a> Runner<'a> {
         compiled.map(|compiled| compiled.evaluator(self.scope))
     }
 
-    async fn finish_row(
+    pub(super) async fn finish_row(
         &mut self,
         returning: &mut Option<RowEvaluator>,
         mut row: Row,
@@ -294,7 +295,13 @@ impl<'a> Runner<'a> {
             Some(on_conflict) if on_conflict.arbiters.is_empty() => Arbiters::All,
             Some(_) => Arbiters::Indexes(&place.arbiters),
         };
-        if on_conflict.is_some()
+        // Otherwise the conflict is found under the lock of a new row, which also excludes those who only refer to the old one.
+        let looks_first = match self.context.transaction.isolation() {
+            Isolation::ReadCommitted => on_conflict.is_some(),
+            Isolation::RepeatableRead => place.conflict.is_some(),
+            Isolation::Serializable => false,
+        };
+        if looks_first
             && let Some(key) = self.writer.find_standing(&program, &row, arbiters).await?
             && self.meet(&place, &key, &row, &mut insert.returning).await?
         {
@@ -314,7 +321,7 @@ impl<'a> Runner<'a> {
         match inserted {
             Inserted::Written(_) => {
                 let row = place.to_named(row);
-                self.finish_row(&mut insert.returning, row, &[], program.table.id)
+                self.finish_row(&mut insert.returning, row, &[Datum::Oid(0)], program.table.id)
                     .await?;
             }
             Inserted::Conflict { key } => {
@@ -330,28 +337,6 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    /// Does what ON CONFLICT says with a row that has the key of a new one; `false` if it is there no longer.
-    async fn meet(
-        &mut self,
-        place: &InsertPlace,
-        key: &Key,
-        excluded: &Row,
-        returning: &mut Option<RowEvaluator>,
-    ) -> SqlResult<bool> {
-        if place.conflict.is_some() {
-            return self.update_conflicting(place, key, excluded.clone(), returning).await;
-        }
-        // The lock is held no longer than it takes to see the row.
-        let (transaction, table) = (&self.context.transaction, self.program.table.id);
-        let mark = transaction.savepoint();
-        let lock = row_lock(table, key, RowPart::Identity, Mode::Shared);
-        self.writer.lock(vec![lock]).await?;
-        let is_there = transaction.exists(table, key).await?;
-        transaction.rollback_to(mark).await?;
-        transaction.forget(mark);
-        Ok(is_there)
-    }
-
     /// Turns to the table that a new row of the named table goes to, and completes the row as that table has it.
     pub(super) fn place_new(&mut self, mut row: Row) -> SqlResult<Row> {
         let root = &self.plan.program;
@@ -363,7 +348,9 @@ impl<'a> Runner<'a> {
             (self.program, row) = self.writer.route(root, row)?;
         }
         self.program.generate(&mut row, &self.writer.eval_context())?;
-        self.program.check(&row, &self.writer.eval_context())?;
+        let (table, context) = (&self.program.table, self.writer.eval_context());
+        let checked = self.program.check(&row, &context);
+        checked.map_err(|error| violation::with_inserted(error, self.modify, table, &row, &context))?;
         if root.routing.is_none() && root.table.is_partition() && !self.writer.belongs(root, &row)? {
             return Err(violation::partition(&root.table, &row, &self.writer.eval_context()));
         }
@@ -381,82 +368,6 @@ impl<'a> Runner<'a> {
         Ok(place)
     }
 
-    /// DO NOTHING because of a row that the transaction's snapshot does not show is an anomaly under REPEATABLE READ.
-    async fn check_visible(&self, key: &Key) -> SqlResult<()> {
-        let transaction = &self.context.transaction;
-        let table = self.program.table.id;
-        if transaction.isolation() == Isolation::ReadCommitted || self.writer.written(table, key).is_some() {
-            return Ok(());
-        }
-        match transaction.get(table, key).await? {
-            Some(_) => Ok(()),
-            None => Err(SqlError::new(
-                SqlState::SERIALIZATION_FAILURE,
-                "could not serialize access due to concurrent update",
-            )),
-        }
-    }
-
-    /// DO UPDATE; `false` if the row is not there any longer.
-    async fn update_conflicting(
-        &mut self,
-        place: &InsertPlace,
-        key: &Key,
-        excluded: Row,
-        returning: &mut Option<RowEvaluator>,
-    ) -> SqlResult<bool> {
-        let Some((update, compiled)) = &place.conflict else {
-            return Ok(true);
-        };
-        let mut compiled = compiled.evaluator(self.scope);
-        self.row_columns = place.mapping.columns(&self.modify.row_columns).into();
-        self.partition_columns = self.writer.partition_columns(&self.program)?;
-        if self.writer.written(self.program.table.id, key).is_some() {
-            return Err(SqlError::new(
-                SqlState::CARDINALITY_VIOLATION,
-                "ON CONFLICT DO UPDATE command cannot affect row a second time",
-            )
-            .hint(
-                "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
-            ));
-        }
-        let parameters = self.context.parameters.clone();
-        let target = Target {
-            columns: &update.existing,
-            parameters: &parameters,
-        };
-        let mut read = Vec::new();
-        if let Some(expr) = &update.predicate {
-            read.extend(derive::reads_with(expr, target));
-        }
-        let derived = self.derive(&update.assignments, target, &mut read);
-        // Without their amounts, additions are made as plain writes. A row that went on under another key is in nobody's way.
-        let found = self.lock_place(key, &derived, &read, false, (&[], None)).await?;
-        let Place::Locked { target: locked, .. } = found else {
-            return Ok(false);
-        };
-        let mut both = locked.row.clone();
-        both.extend(excluded);
-        let count = update.assignments.len();
-        if update.predicate.is_some() && !matches!(compiled.eval(count, &both).await?, Datum::Bool(true)) {
-            return Ok(true);
-        }
-        let mut values = Vec::with_capacity(count);
-        for i in 0..count {
-            values.push(compiled.eval(i, &both).await?);
-        }
-        let new = self.apply(locked, &derived, &update.assignments, values).await?;
-        let Some((_, new)) = new else {
-            return Err(
-                SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
-                    .detail("The result tuple would appear in a different partition than the original tuple."),
-            );
-        };
-        let table = self.program.table.id;
-        self.finish_row(returning, place.to_named(new), &[], table).await?;
-        Ok(true)
-    }
-
     /// UPDATE (with assignments) or DELETE (without) of the rows of a source.
     async fn change(&mut self, source: &QueryPlan, changes: &Changes<'a>) -> SqlResult<()> {
         let (ModifyKind::Update { row_key, .. } | ModifyKind::Delete { row_key, .. }) = &self.modify.kind else {
@@ -468,6 +379,7 @@ impl<'a> Runner<'a> {
             !transaction.reads_under_locks() && !transaction.has_additions(keyed.table().0) && !self.scope.is_observed()
         });
         if let Some(keyed) = keyed {
+            keyed.count_scan(&*self.context.session);
             // Whether the newest state changed before it was locked the snapshot does not tell: it is always looked at again.
             let is_unsure = transaction.isolation() == Isolation::ReadCommitted && keyed.width() == 1;
             let mut row = None;
@@ -543,13 +455,16 @@ impl<'a> Runner<'a> {
         let mut wants = None;
         for (table, _) in changes.places {
             let change = self.enter(table.id, changes, known)?;
-            let (moves, is_same) = (change.moves, change.place.is_same);
-            let paths = target::written_paths(&change.derived);
+            let (extent, is_same) = (self.extent(&change.derived), change.place.is_same);
+            let paths = footprint::written_paths(&change.derived);
             known.insert(table.id, change);
-            if moves || !is_same {
+            if extent == Extent::Row || !is_same {
                 return Ok(whole);
             }
-            wants = Some(Wants::Paths(paths));
+            if extent == Extent::Data {
+                wants = Some(Wants::Part(RowPart::Data, Mode::Exclusive));
+            }
+            wants.get_or_insert(Wants::Paths(paths));
         }
         Ok(wants.unwrap_or(whole))
     }
@@ -762,69 +677,6 @@ impl<'a> Runner<'a> {
         let row = Mapping::between(&root.table, &program.table).to_child(row);
         Ok((target.table.id, row))
     }
-
-    /// Writes the new values of a locked row. Gives the table and the row; `None` if it belongs to another partition, which
-    /// writes nothing.
-    pub(super) async fn apply(
-        &mut self,
-        locked: LockedTarget,
-        derived: &[Derived<'_>],
-        assignments: &[Assignment],
-        values: Vec<Datum>,
-    ) -> SqlResult<Option<(u32, Row)>> {
-        let LockedTarget {
-            key,
-            row: old,
-            stored_width,
-            additions,
-            ..
-        } = locked;
-        let mut new = old.clone();
-        for (assignment, value) in assignments.iter().zip(values) {
-            new[assignment.column as usize] = value;
-        }
-        let program = self.program.clone();
-        program.generate(&mut new, &self.writer.eval_context())?;
-        let is_partition_key = |assignment: &Assignment| self.partition_columns.contains(&assignment.column);
-        if assignments.iter().any(is_partition_key) && !self.writer.belongs(&program, &new)? {
-            return Ok(None);
-        }
-        program.check(&new, &self.writer.eval_context())?;
-        let mut paths = target::resolve_all(derived, Some(&old), &additions);
-        let additions = target::added(derived, &additions);
-        // A path function of a NULL gives NULL for the whole column, which only the value shows.
-        let mut whole = Vec::new();
-        for derived in derived.iter().filter(|derived| !derived.paths.is_empty()) {
-            if new[derived.column as usize].is_null() && !old[derived.column as usize].is_null() {
-                whole.push(Path {
-                    column: derived.column,
-                    steps: Vec::new(),
-                });
-            }
-        }
-        if !whole.is_empty() {
-            let requests = whole
-                .iter()
-                .map(|path| row_lock(program.table.id, &key, RowPart::Path(path.clone()), Mode::Exclusive));
-            self.writer.lock(requests.collect()).await?;
-            paths.extend(whole);
-            paths = derive::minimal(paths);
-        }
-        self.writer
-            .update(
-                &program,
-                &key,
-                Change {
-                    paths: &paths,
-                    additions: &additions,
-                    old: &old,
-                    stored_width,
-                    new: new.clone(),
-                },
-            )
-            .await?;
-        Ok(Some((program.table.id, new)))
-    }
 }
 
 /// Whether RETURNING reads tables, which it does after the statement may have waited for locks.
@@ -859,7 +711,7 @@ struct Changing<'a> {
 
 impl InsertPlace {
     /// A row of the table as the named one has it.
-    fn to_named(&self, row: Row) -> Row {
+    pub(super) fn to_named(&self, row: Row) -> Row {
         match self.mapping.is_same() {
             true => row,
             false => self.mapping.to_parent(&row),

@@ -1,45 +1,20 @@
-//! Target: which paths of a row a modifying statement reads and writes, and their locks (PROTOCOL.md L3, L4, L5).
+//! Target: locks the row that a statement changes, and reads its newest state (PROTOCOL.md L3, L4, L5).
 //!
 //! ```text
-//!   derive     once a statement: reads of the row, writes of its columns, additions     from expressions alone
-//!   lock_row   once a row: resolve writes against the newest row ─► request ─► read again ─► other paths now? once more
+//!   resolve writes against the newest row ─► request ─► read again ─► other paths now? once more
 //! ```
+//! Paths are resolved under a row lock too: they decide what the delta holds, and which unapplied commits the answer waits for.
 
 use storage::path::Parts;
 use storage::{Datum, Path, Row, Step};
 use txn::{AddIncrement, Isolation, Key, LockName, LockRequest, LockedRead, Mode, RowPart};
 
-use super::add::{self, Addition};
-use super::derive::{self, PathWrite, PathWriteKind, Target};
+use super::add::Addition;
+use super::derive::{self, PathWrite, PathWriteKind};
+use super::footprint::{Derived, Extent};
 use super::run::Runner;
 use super::writer::{is_elsewhere, moved_away, row_lock};
-use crate::bound::Assignment;
-use crate::catalog::ConstraintKind;
-use crate::partition::Mapping;
 use crate::{SqlError, SqlResult, SqlState};
-
-/// What one assignment writes.
-pub(super) struct Derived<'e> {
-    /// Its column.
-    pub column: u16,
-    /// Paths inside of the column; none means the whole column.
-    pub paths: Vec<PathWrite>,
-    /// The addition it is, with the place of its amount among the statement's amounts.
-    pub addition: Option<(usize, Addition<'e>)>,
-}
-
-impl Derived<'_> {
-    /// Whether the assignment may change what lies at a path.
-    fn touches(&self, path: &Path) -> bool {
-        if self.column != path.column {
-            return false;
-        }
-        if let Some((_, addition)) = &self.addition {
-            return addition.path.overlaps(path);
-        }
-        self.paths.is_empty() || self.paths.iter().any(|write| write.reach(self.column).overlaps(path))
-    }
-}
 
 /// Values of the additions' amounts, and the parts of documents that are enough (`None`: all).
 pub(super) type Needs<'a> = (&'a [Datum], Option<&'a Parts>);
@@ -54,7 +29,7 @@ pub(super) struct LockedTarget {
     pub stored_width: usize,
     /// Whether it changed since the statement's snapshot.
     pub changed: bool,
-    /// Assignments (by their place among those derived) that are made as additions, under A.
+    /// Assignments (by their place among those derived) that are made as additions.
     pub additions: Vec<(usize, AddIncrement)>,
 }
 
@@ -69,156 +44,6 @@ pub(super) enum Place {
 }
 
 impl Runner<'_> {
-    /// What the assignments write, and (added to `read`) what they read of the target row.
-    pub(super) fn derive<'e>(
-        &self,
-        assignments: &'e [Assignment],
-        target: Target<'_>,
-        read: &mut Vec<Path>,
-    ) -> Vec<Derived<'e>> {
-        let mut derived: Vec<Derived<'e>> = Vec::with_capacity(assignments.len());
-        for assignment in assignments {
-            let ty = self.program.table.columns[assignment.column as usize].ty;
-            let addition = add::addition(assignment.column, ty, &assignment.value, target);
-            let paths = match derive::writes(assignment.column, &assignment.value, target) {
-                Some((paths, inputs)) => {
-                    if addition.is_none() {
-                        for input in inputs {
-                            read.extend(derive::reads_with(input, target));
-                        }
-                    }
-                    paths
-                }
-                None => {
-                    if addition.is_none() {
-                        read.extend(derive::reads_with(&assignment.value, target));
-                    }
-                    Vec::new()
-                }
-            };
-            derived.push(Derived {
-                column: assignment.column,
-                paths,
-                addition: addition.map(|addition| (0, addition)),
-            });
-        }
-        let assigned = derived.len();
-        for (at, generated) in &self.program.generated {
-            let is_touched = |path: &Path| derived[..assigned].iter().any(|derived| derived.touches(path));
-            if generated.reads.iter().any(is_touched) {
-                read.extend(generated.reads.iter().cloned());
-                derived.push(Derived {
-                    column: *at,
-                    paths: Vec::new(),
-                    addition: None,
-                });
-            }
-        }
-        let writes_column = |column: u16| derived.iter().any(|derived| derived.column == column);
-        let demanding = self.program.checks.iter().map(|(_, check)| check.reads.as_slice());
-        let indexed = self.program.indexes.iter();
-        let indexed = indexed.map(|index| index.reads().cloned().collect());
-        // A parent is looked for by all columns of its key, those that stay too.
-        let constraints = self.program.table.constraints.iter();
-        let foreign = constraints.filter_map(|constraint| match &constraint.kind {
-            ConstraintKind::Foreign { columns, .. } if columns.len() > 1 => {
-                Some(columns.iter().copied().map(Path::column).collect())
-            }
-            _ => None,
-        });
-        let keys: Vec<Vec<Path>> = indexed.chain(foreign).collect();
-        for reads in demanding.chain(keys.iter().map(Vec::as_slice)) {
-            if reads.iter().any(|path| writes_column(path.column)) {
-                read.extend(reads.iter().cloned());
-            }
-        }
-        if !self.modify.returning.is_empty() {
-            let row_columns = self.row_columns.clone();
-            let target = Target {
-                columns: &row_columns,
-                parameters: target.parameters,
-            };
-            for (_, expr) in &self.modify.returning {
-                read.extend(derive::reads_with(expr, target));
-            }
-        }
-        self.drop_seen_additions(&mut derived, assignments, target, read);
-        // The primary key cannot change without X on the whole row, which every path lock excludes.
-        read.retain(|path| !self.program.primary_key.contains(&path.column));
-        *read = derive::minimal(std::mem::take(read));
-        derived
-    }
-
-    /// Additions to what the statement or a constraint looks at become plain writes (PROTOCOL.md L5).
-    fn drop_seen_additions<'e>(
-        &self,
-        derived: &mut [Derived<'e>],
-        assignments: &'e [Assignment],
-        target: Target<'_>,
-        read: &mut Vec<Path>,
-    ) {
-        // One demotion reads more, which may demote another.
-        while let Some(seen) = (0..derived.len()).find(|at| self.is_seen(derived, *at, read)) {
-            derived[seen].addition = None;
-            let assignment = &assignments[seen];
-            match derive::writes(assignment.column, &assignment.value, target) {
-                Some((_, inputs)) => inputs
-                    .into_iter()
-                    .for_each(|input| read.extend(derive::reads_with(input, target))),
-                None => read.extend(derive::reads_with(&assignment.value, target)),
-            }
-        }
-        let additions = derived.iter_mut().filter_map(|derived| derived.addition.as_mut());
-        for (at, (place, _)) in additions.enumerate() {
-            *place = at;
-        }
-    }
-
-    /// Whether anything looks at, or writes otherwise, what an addition adds to.
-    fn is_seen(&self, derived: &[Derived<'_>], at: usize, read: &[Path]) -> bool {
-        let Some((_, addition)) = &derived[at].addition else {
-            return false;
-        };
-        let column = addition.path.column;
-        let others = derived.iter().enumerate().filter(|(other, _)| *other != at);
-        let is_written = others.into_iter().any(|(_, other)| other.column == column);
-        let is_key = self.program.primary_key.contains(&column)
-            || self.program.table.constraints.iter().any(|constraint| {
-                matches!(&constraint.kind, ConstraintKind::Foreign { columns, .. } if columns.contains(&column))
-            })
-            || self.is_referenced(column);
-        is_written || is_key || read.iter().any(|path| path.overlaps(&addition.path))
-    }
-
-    /// Whether a foreign key of another table names the column.
-    fn is_referenced(&self, column: u16) -> bool {
-        let catalog = &self.context.catalog;
-        let names = |table: u32, column: u16| {
-            let children = catalog.referencing.get(&table).into_iter().flatten();
-            children
-                .filter_map(|child| catalog.relations.get(child))
-                .flat_map(|child| &child.constraints)
-                .any(|constraint| {
-                    matches!(&constraint.kind, ConstraintKind::Foreign { table: parent, referenced, .. }
-                        if *parent == table && referenced.contains(&column))
-                })
-        };
-        let own = &self.program.table;
-        let in_ancestor = |ancestor: u32| {
-            let parent = catalog.relations.get(&ancestor);
-            let place = parent.and_then(|parent| Mapping::between(parent, own).origin(column));
-            place.is_some_and(|place| names(ancestor, place))
-        };
-        names(own.id, column) || catalog.ancestors_of(own.id).into_iter().any(in_ancestor)
-    }
-
-    /// Whether assignments may send a row to another place: under another key, or to another partition.
-    pub(super) fn moves(&self, derived: &[Derived<'_>]) -> bool {
-        let is_key =
-            |column: &u16| self.program.primary_key.contains(column) || self.partition_columns.contains(column);
-        derived.iter().any(|derived| is_key(&derived.column))
-    }
-
     /// As [`Self::lock_row`], without waiting, and without looking at the row first: its locks are taken as the text of the statement
     /// says, and the row is read with them. `None` if that is not enough, or they are not free: nothing new is locked then, and
     /// whether the row is there is not known.
@@ -231,7 +56,8 @@ impl Runner<'_> {
         (amounts, parts): Needs<'_>,
     ) -> SqlResult<Option<LockedTarget>> {
         let (table, program) = (self.program.table.id, &self.program);
-        let whole = whole || self.moves(derived);
+        let extent = if whole { Extent::Row } else { self.extent(derived) };
+        let whole = extent == Extent::Row;
         let additions = match whole {
             true => Vec::new(),
             false => additions_of(derived, amounts),
@@ -244,6 +70,8 @@ impl Runner<'_> {
         let added = added(derived, &additions);
         let requests = if whole {
             vec![row_lock(table, key, RowPart::Row, Mode::Exclusive)]
+        } else if extent == Extent::Data {
+            vec![row_lock(table, key, RowPart::Data, Mode::Exclusive)]
         } else {
             let is_read = |path: &&Path| !written.iter().any(|held| derive::covers(held, path));
             let exclusive = written.iter().map(|path| (path, Mode::Exclusive));
@@ -257,10 +85,10 @@ impl Runner<'_> {
         let mut stored_width = 0;
         let mut suits = |row: &mut Row| {
             stored_width = program.complete(row);
-            let fits = |(at, _): &(usize, AddIncrement)| addition_of(derived, *at).is_some_and(|found| found.fits(row));
+            let fits = |addition| is_addition(derived, addition, row, extent);
             whole || (additions.iter().all(fits) && resolve_all(derived, Some(row), &additions) == written)
         };
-        let reads = lock_reads(read, &written, whole);
+        let reads = self.looked_at(read, &written, extent);
         let paths: Vec<Path> = added.iter().map(|(path, _)| path.clone()).collect();
         let read = LockedRead {
             table,
@@ -320,12 +148,13 @@ impl Runner<'_> {
         (amounts, parts): Needs<'_>,
     ) -> SqlResult<Place> {
         let table = self.program.table.id;
-        let moves = self.moves(derived);
+        let extent = if whole { Extent::Row } else { self.extent(derived) };
+        let whole = extent == Extent::Row;
         let mut additions = additions_of(derived, amounts);
         let mut held: Vec<Path> = Vec::new();
         let mut added: Vec<Path> = Vec::new();
         let mut first = true;
-        let mut seen = if whole || moves || !has_paths(derived) {
+        let mut seen = if whole || !has_paths(derived) {
             None
         } else {
             // What is found here only says what to lock: what the answer rests on is noted under the lock.
@@ -338,10 +167,13 @@ impl Runner<'_> {
         let (mut changed, mut put_at, mut stored_width) = (false, 0, 0);
         loop {
             let mut requests: Vec<LockRequest> = Vec::new();
-            if whole || moves {
+            if whole {
                 requests.push(row_lock(table, key, RowPart::Row, Mode::Exclusive));
             } else {
-                additions.retain(|(at, _)| addition_of(derived, *at).is_some_and(|addition| fits(addition, &seen)));
+                additions.retain(|addition| {
+                    seen.as_ref()
+                        .is_some_and(|row| is_addition(derived, addition, row, extent))
+                });
                 for (at, increment) in &additions {
                     let Some(addition) = addition_of(derived, *at) else {
                         continue;
@@ -369,8 +201,11 @@ impl Runner<'_> {
             if requests.is_empty() {
                 break;
             }
+            if extent == Extent::Data {
+                requests = vec![row_lock(table, key, RowPart::Data, Mode::Exclusive)];
+            }
             self.writer.lock(requests).await?;
-            let reads = lock_reads(read, &held, whole || moves);
+            let reads = self.looked_at(read, &held, extent);
             let transaction = &self.context.transaction;
             let locked = transaction
                 .read_locked_to_add(LockedRead {
@@ -393,11 +228,11 @@ impl Runner<'_> {
             put_at = locked.put_at;
             seen = Some(row);
             first = false;
-            if whole || moves {
+            if whole {
                 break;
             }
         }
-        if whole || moves {
+        if whole {
             additions.clear();
         }
         Ok(seen.map_or(Place::Gone, |row| Place::Locked {
@@ -410,6 +245,17 @@ impl Runner<'_> {
             },
             put_at,
         }))
+    }
+
+    /// The paths whose change since the snapshot REPEATABLE READ refuses, and that the statement's answer rests on; none means
+    /// the whole row.
+    fn looked_at(&self, read: &[Path], written: &[Path], extent: Extent) -> Vec<Path> {
+        let is_repeatable = self.context.transaction.isolation() == Isolation::RepeatableRead;
+        match extent {
+            Extent::Row => Vec::new(),
+            Extent::Data if is_repeatable => Vec::new(),
+            Extent::Data | Extent::Paths => derive::minimal(read.iter().chain(written).cloned().collect()),
+        }
     }
 }
 
@@ -432,8 +278,13 @@ fn addition_of<'d, 'e>(derived: &'d [Derived<'e>], at: usize) -> Option<&'d Addi
     derived[at].addition.as_ref().map(|(_, addition)| addition)
 }
 
-fn fits(addition: &Addition<'_>, row: &Option<Row>) -> bool {
-    row.as_ref().is_some_and(|row| addition.fits(row))
+/// Whether an assignment can be made as an addition to this row. Under A the lock table checks the sum. Under a row lock a sum
+/// out of range is a plain write, because its error reveals the number.
+fn is_addition(derived: &[Derived<'_>], (at, increment): &(usize, AddIncrement), row: &Row, extent: Extent) -> bool {
+    addition_of(derived, *at).is_some_and(|addition| match extent {
+        Extent::Paths => addition.fits(row),
+        Extent::Data | Extent::Row => addition.has_room(row, increment),
+    })
 }
 
 /// The additions whose amounts make them such: position among `derived`, and the increment.
@@ -491,7 +342,7 @@ pub(super) fn resolve_all(
 /// The paths to lock by X and write if the documents have them; `None` if what a document holds makes too much of a difference.
 fn written_as_said(derived: &[Derived<'_>], additions: &[(usize, AddIncrement)]) -> Option<Vec<Path>> {
     let is_plain = |write: &PathWrite| {
-        let names_members = write.steps.iter().all(|step| step.parse::<i64>().is_err());
+        let names_members = !write.steps.iter().any(|step| derive::is_position(step));
         names_members && matches!(write.kind, PathWriteKind::Set | PathWriteKind::SetWithParents)
     };
     let mut paths = Vec::new();
@@ -507,28 +358,4 @@ fn written_as_said(derived: &[Derived<'_>], additions: &[(usize, AddIncrement)])
         }
     }
     Some(derive::minimal(paths))
-}
-
-/// What REPEATABLE READ checks for changes since the snapshot: everything read or written; all of the row for `whole`.
-fn lock_reads(read: &[Path], written: &[Path], whole: bool) -> Vec<Path> {
-    if whole {
-        Vec::new()
-    } else {
-        derive::minimal(read.iter().chain(written).cloned().collect())
-    }
-}
-
-/// The paths a statement may write, as far as its text says: what SERIALIZABLE locks before it looks for rows.
-pub(super) fn written_paths(derived: &[Derived<'_>]) -> Vec<Path> {
-    let mut paths = Vec::new();
-    for derived in derived.iter().filter(|derived| derived.addition.is_none()) {
-        if derived.paths.is_empty() {
-            paths.push(Path::column(derived.column));
-        }
-        for write in &derived.paths {
-            let steps = write.steps.iter().map_while(|text| derive::step(text));
-            paths.push(Path::new(derived.column, steps));
-        }
-    }
-    derive::minimal(paths)
 }

@@ -16,15 +16,17 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use storage::key::{KeyOrder, encode_columns};
 use storage::path::Parts;
-use storage::{Action, Datum, Path, PathOp, Row, Step};
-use txn::{AddIncrement, Isolation, Key, LockName, LockRequest, Mode, RowPart, RowWrite};
+use storage::{Action, Datum, Path, PathOp, Row};
+use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowPart, RowWrite};
 
+use super::delta::operations;
 use super::foreign_key::ForeignKeyQueue;
 use super::index::{self, Entry, as_key};
 use super::program::TableProgram;
 use super::violation;
 use crate::Executor;
-use crate::catalog::{Index, Relation};
+use crate::catalog::{Index, IndexSource, LockGranularity, Relation};
+use crate::counters::RelationEvent;
 use crate::deparse::objects::index_keys;
 use crate::eval::EvalContext;
 use crate::statement::StatementContext;
@@ -45,7 +47,7 @@ pub enum Inserted {
 pub struct Change<'a> {
     /// Paths to write, resolved against the locked row; a path without steps is a whole column.
     pub paths: &'a [Path],
-    /// Numbers to add to, under A, and what is added.
+    /// Numbers to add to, and what is added.
     pub additions: &'a [(Path, AddIncrement)],
     /// The row before.
     pub old: &'a Row,
@@ -245,8 +247,7 @@ impl<'a> Writer<'a> {
     ) -> SqlResult<Option<Key>> {
         let transaction = &self.context.transaction;
         let primary = program.table.primary_key().filter(|primary| arbiters.contains(primary));
-        // The other levels compare with their snapshot what is found under the lock of a new row.
-        if primary.is_none() || program.primary_key.is_empty() || transaction.isolation() != Isolation::ReadCommitted {
+        if primary.is_none() || program.primary_key.is_empty() {
             return Ok(None);
         }
         let (table, key) = (program.table.id, primary_key(program, row)?);
@@ -375,6 +376,7 @@ impl<'a> Writer<'a> {
         self.queue.inserted(program, &row);
         self.note_row(table, &key, true);
         self.context.transaction.write(table, &key, RowWrite::Put(row))?;
+        self.context.session.count(table, RelationEvent::Insert);
         Ok(Inserted::Written(key))
     }
 
@@ -479,6 +481,7 @@ impl<'a> Writer<'a> {
         }
         self.note_row(table, key, false);
         self.context.transaction.write(table, key, write)?;
+        self.context.session.count(table, RelationEvent::Delete);
         Ok(())
     }
 
@@ -541,6 +544,19 @@ impl<'a> Writer<'a> {
             );
             changed.push((*index, old_entry.as_ref(), new_entry.as_ref(), is_same));
         }
+        // As in PostgreSQL, a value that a foreign key could refer to is part of the row's identity.
+        let is_key = |index: &Index| {
+            let is_plain = index
+                .keys
+                .iter()
+                .all(|key| matches!(key.source, IndexSource::Column(_)));
+            index.unique && index.predicate.is_none() && is_plain
+        };
+        if changed.iter().any(|(index, .., is_same)| !is_same && is_key(index))
+            && self.context.catalog.lock_granularity(&program.table) != LockGranularity::Column
+        {
+            requests.push(row_lock(table, key, RowPart::Identity, Mode::Exclusive));
+        }
         if !requests.is_empty() {
             self.lock(requests).await?;
         }
@@ -578,7 +594,7 @@ impl<'a> Writer<'a> {
             self.context.transaction.write(table, key, moved)?;
             self.context.transaction.write(table, &new_key, RowWrite::Put(new))?;
         } else {
-            let mut operations = operations(paths, old, &new);
+            let mut operations = operations(paths, &new);
             self.learn_operations(program, &operations)?;
             operations.extend(additions.iter().map(|(path, increment)| PathOp {
                 path: path.clone(),
@@ -592,6 +608,7 @@ impl<'a> Writer<'a> {
             }
         }
         self.note_row(table, &new_key, true);
+        self.context.session.count(table, RelationEvent::Update);
         Ok(new_key)
     }
 
@@ -781,39 +798,4 @@ fn new_key_lock(program: &TableProgram, key: &Key) -> Option<LockRequest> {
         row: Some(key.clone()),
     };
     Some(LockRequest::new(name, Mode::Exclusive))
-}
-
-/// The path operations that turn one row into another at the given paths.
-pub fn operations(paths: &[Path], old: &Row, new: &Row) -> Vec<PathOp> {
-    let mut operations = Vec::with_capacity(paths.len());
-    for path in paths {
-        let column = path.column as usize;
-        let (before, after) = (old.get(column).unwrap_or(&Datum::Null), &new[column]);
-        let action = match (path.steps.is_empty(), after) {
-            (false, Datum::Jsonb(document)) => {
-                let steps: Vec<String> = path.steps.iter().map(step_text).collect();
-                match document.path(&steps) {
-                    Some(value) => Action::Set {
-                        value,
-                        create_parents: true,
-                    },
-                    None => Action::Remove,
-                }
-            }
-            _ if before.is_null() && after.is_null() => continue,
-            _ => Action::SetColumn(after.clone()),
-        };
-        operations.push(PathOp {
-            path: path.clone(),
-            action,
-        });
-    }
-    operations
-}
-
-fn step_text(step: &Step) -> String {
-    match step {
-        Step::Member(name) => name.to_string(),
-        Step::Element(position) => position.to_string(),
-    }
 }

@@ -222,7 +222,7 @@ fn fold_case(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
         (None, None) => None,
     };
     if kept.is_empty() {
-        expr.kind = last.map_or(ExprKind::Literal(Datum::Null), |last| last.kind);
+        expr.kind = last.map_or(ExprKind::Literal(Datum::Null), |last| last.relabelled(expr.ty).kind);
     } else {
         (*branches, *otherwise) = (kept, last);
     }
@@ -248,7 +248,7 @@ fn fold_coalesce(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> {
         0 => expr.kind = ExprKind::Literal(Datum::Null),
         1 => {
             if let Some(only) = kept.pop() {
-                expr.kind = only.kind;
+                expr.kind = only.relabelled(expr.ty).kind;
             }
         }
         _ => *args = kept,

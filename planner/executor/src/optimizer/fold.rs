@@ -3,7 +3,7 @@
 use ahash::AHashMap;
 
 use crate::Type;
-use crate::bound::visit::for_each_child_mut;
+use crate::bound::visit::{for_each_child_mut, for_each_input_mut, for_each_own_expr_mut};
 use crate::bound::{ColumnId, Expr, ExprKind, Rel};
 
 /// The conjuncts of a condition, in order.
@@ -40,11 +40,19 @@ pub(crate) fn conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
     }
 }
 
-/// The relation under conditions; those with subqueries come last, as PostgreSQL orders conditions by cost.
+/// The conjunction of conditions in the order in which they are tested.
+///
+/// PostgreSQL tests the cheaper condition first, and queries rely on that to guard a cast or a division. Conditions that cannot
+/// raise an error go before all others here, whatever they cost: PostgreSQL may have used them for an index scan, and testing
+/// them early can only avoid errors.
+pub(crate) fn ordered_conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
+    conjuncts.sort_by_cached_key(|conjunct| (conjunct.may_raise(), conjunct.cost()));
+    conjunction(conjuncts)
+}
+
+/// The relation under conditions.
 pub(crate) fn filtered(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
-    let (costly, mut cheap): (Vec<_>, Vec<_>) = conjuncts.into_iter().partition(Expr::has_subquery);
-    cheap.extend(costly);
-    match conjunction(cheap) {
+    match ordered_conjunction(conjuncts) {
         None => rel,
         Some(mut predicate) => {
             super::optimise_subqueries(&mut predicate);
@@ -56,13 +64,25 @@ pub(crate) fn filtered(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     }
 }
 
-/// Replaces columns by expressions. The expression must not hold subqueries (R2).
+/// Replaces columns by expressions, inside of subqueries too. A reference that was relabelled keeps its type.
 pub(crate) fn substitute(expr: &mut Expr, map: &AHashMap<ColumnId, Expr>) {
-    if let ExprKind::Column(column) = expr.kind {
-        if let Some(replacement) = map.get(&column) {
-            *expr = replacement.clone();
+    match &mut expr.kind {
+        ExprKind::Column(column) => {
+            if let Some(replacement) = map.get(column) {
+                let is_relabelled = replacement.ty.oid != expr.ty.oid || expr.ty.is_variadic_list();
+                let ty = if is_relabelled { expr.ty } else { replacement.ty };
+                *expr = replacement.clone().relabelled(ty);
+            }
+            return;
         }
-        return;
+        ExprKind::Subquery(subquery) => substitute_in_rel(&mut subquery.rel, map),
+        _ => {}
     }
     for_each_child_mut(expr, &mut |child| substitute(child, map));
+}
+
+/// Replaces columns in all expressions of a relation and of its inputs.
+pub(crate) fn substitute_in_rel(rel: &mut Rel, map: &AHashMap<ColumnId, Expr>) {
+    for_each_own_expr_mut(rel, &mut |expr| substitute(expr, map));
+    for_each_input_mut(rel, &mut |input| substitute_in_rel(input, map));
 }

@@ -4,6 +4,7 @@
 //!   constants are folded as PostgreSQL folds them
 //!   inline    CTEs used once become part of their reader          unnest   EXISTS and IN become semi and anti joins
 //!   push      conditions move to where their columns come from    order    inner joins are joined along their conditions
+//!   defer     a subquery's columns that may raise errors are computed where they are used
 //! ```
 //!
 //! Invariants
@@ -15,18 +16,20 @@
 //! PostgreSQL itself moves conditions that may raise errors down to scans and through joins; so do we, and just as far.
 
 pub(crate) mod constants;
+mod defer;
 pub mod estimate;
 pub(crate) mod fold;
 pub(crate) mod inline;
 mod order;
 mod push;
+pub(crate) mod unions;
 mod unnest;
 
-use crate::bound::{Expr, ExprKind, Rel};
+use crate::bound::{Expr, ExprKind, Rel, SubqueryKind};
 
 /// Rewrites a relation and, inside of its expressions, every subquery.
 pub fn optimise(rel: Rel) -> Rel {
-    push::push(inline::inline_ctes(rel), Vec::new())
+    push::push(defer::defer_columns(inline::inline_ctes(rel)), Vec::new())
 }
 
 /// Rewrites the subqueries of an expression.
@@ -34,6 +37,10 @@ pub(crate) fn optimise_subqueries(expr: &mut Expr) {
     if let ExprKind::Subquery(subquery) = &mut expr.kind {
         let rel = std::mem::replace(&mut subquery.rel, Rel::OneRow);
         subquery.rel = optimise(rel);
+        // EXISTS reads no column, so its select list is not computed.
+        if matches!(subquery.kind, SubqueryKind::Exists) {
+            subquery.columns.clear();
+        }
     }
     crate::bound::visit::for_each_child_mut(expr, &mut optimise_subqueries);
 }

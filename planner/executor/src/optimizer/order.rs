@@ -5,7 +5,7 @@ use ahash::AHashSet;
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
 use crate::eval::compile::plain_comparison;
 use crate::optimizer::estimate::estimate;
-use crate::optimizer::fold::{conjunction, filtered, split_conjuncts};
+use crate::optimizer::fold::{filtered, ordered_conjunction, split_conjuncts};
 use crate::optimizer::inline::outer_columns;
 use crate::optimizer::push::{existence_joins, produced_by, push};
 use crate::optimizer::unnest::unnest;
@@ -204,7 +204,7 @@ fn chain(mut leaves: Vec<Leaf>, edges: &mut Vec<Edge>) -> (Rel, f64) {
             },
             left: Box::new(rel),
             right: Box::new(leaf.rel),
-            on: conjunction(on),
+            on: ordered_conjunction(on),
             lateral: !leaf.requires.is_empty(),
         };
     }

@@ -3,7 +3,7 @@
 use ahash::{AHashMap, AHashSet};
 
 use crate::bound::{ColumnId, Expr, ExprKind, JoinKind, Rel};
-use crate::optimizer::fold::{conjunction, filtered, split_conjuncts, substitute};
+use crate::optimizer::fold::{filtered, ordered_conjunction, split_conjuncts, substitute};
 use crate::optimizer::optimise_subqueries;
 use crate::optimizer::order::join_graph;
 use crate::optimizer::unnest::{Unnested, unnest};
@@ -43,16 +43,24 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
         }
         Rel::Aggregate { .. } => aggregate(rel, conjuncts),
         Rel::Window { input, calls } => {
-            let input = Box::new(push(*input, Vec::new()));
-            filtered(Rel::Window { input, calls }, conjuncts)
+            // A condition on the partition keys of every window removes whole partitions.
+            let (pushed, kept) = conjuncts
+                .into_iter()
+                .partition(|conjunct| calls.iter().all(|(_, call)| is_over_keys(conjunct, &call.partition)));
+            let input = Box::new(push(*input, pushed));
+            filtered(Rel::Window { input, calls }, kept)
         }
         Rel::ProjectSet { input, mut calls } => {
             calls
                 .iter_mut()
                 .flat_map(|(call, _)| &mut call.args)
                 .for_each(optimise_subqueries);
-            let input = Box::new(push(*input, Vec::new()));
-            filtered(Rel::ProjectSet { input, calls }, conjuncts)
+            let added: AHashSet<ColumnId> = calls.iter().map(|(_, column)| column.id).collect();
+            let (pushed, kept) = conjuncts
+                .into_iter()
+                .partition(|conjunct| is_movable(conjunct) && conjunct.columns().is_disjoint(&added));
+            let input = Box::new(push(*input, pushed));
+            filtered(Rel::ProjectSet { input, calls }, kept)
         }
         Rel::Sort { input, mut keys } => {
             keys.iter_mut().for_each(|key| optimise_subqueries(&mut key.expr));
@@ -79,9 +87,10 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
             )
         }
         Rel::Distinct { input, on } => {
-            let (pushed, kept) = conjuncts
-                .into_iter()
-                .partition(|conjunct| on.is_none() && is_movable(conjunct));
+            let (pushed, kept) = conjuncts.into_iter().partition(|conjunct| {
+                on.as_ref()
+                    .map_or(is_movable(conjunct), |keys| is_over_keys(conjunct, keys))
+            });
             let input = Box::new(push(*input, pushed));
             filtered(Rel::Distinct { input, on }, kept)
         }
@@ -162,6 +171,15 @@ fn is_movable(conjunct: &Expr) -> bool {
     !conjunct.has_subquery() && !conjunct.is_volatile()
 }
 
+/// Whether a condition may move, and names only columns that are among some keys.
+fn is_over_keys(conjunct: &Expr, keys: &[Expr]) -> bool {
+    let is_key = |column: &ColumnId| {
+        keys.iter()
+            .any(|key| matches!(key.kind, ExprKind::Column(id) if id == *column))
+    };
+    is_movable(conjunct) && conjunct.columns().iter().all(is_key)
+}
+
 fn substituted(mut conjuncts: Vec<Expr>, map: &AHashMap<ColumnId, Expr>) -> Vec<Expr> {
     conjuncts.iter_mut().for_each(|conjunct| substitute(conjunct, map));
     conjuncts
@@ -209,7 +227,7 @@ pub(crate) fn existence_joins(mut rel: Rel, joins: Vec<Unnested>) -> Rel {
             kind,
             left: Box::new(rel),
             right,
-            on: conjunction(on),
+            on: ordered_conjunction(on),
             lateral: false,
         };
     }
@@ -245,6 +263,7 @@ fn aggregate(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
         .iter()
         .map(|(column, _)| column.id)
         .chain(aggregates.iter().map(|(column, _)| column.id))
+        .chain(groupings.iter().map(|(column, _)| column.id))
         .collect();
     let (pushed, kept) = conjuncts.into_iter().partition(|conjunct| {
         let columns = conjunct.columns();
@@ -301,7 +320,7 @@ fn outer_join(kind: JoinKind, left: Rel, right: Rel, on: Option<Expr>, lateral: 
         kind,
         left,
         right,
-        on: conjunction(on),
+        on: ordered_conjunction(on),
         lateral,
     };
     let (mut joins, mut rest) = (Vec::new(), Vec::new());
@@ -326,7 +345,7 @@ fn rejects_nulls(conjunct: &Expr, columns: &AHashSet<ColumnId>) -> bool {
 }
 
 /// Whether an expression is NULL of any row in which all of `columns` are NULL.
-fn is_null_of(expr: &Expr, columns: &AHashSet<ColumnId>) -> bool {
+pub(super) fn is_null_of(expr: &Expr, columns: &AHashSet<ColumnId>) -> bool {
     match &expr.kind {
         ExprKind::Column(column) => columns.contains(column),
         ExprKind::Call { function, args } => function.strict && args.iter().any(|arg| is_null_of(arg, columns)),

@@ -7,7 +7,6 @@ use storage::Datum;
 use crate::eval::order::{KeyValues, compare};
 use crate::eval::{EvalContext, Program, SessionView, portable};
 use crate::functions::{Accumulator, Body, CallTypes, Function};
-use crate::relational::batch::datum_size;
 use crate::relational::evaluator::Evaluator;
 use crate::relational::operators::sort::{KeyProgram, compare_keys};
 use crate::{SqlError, SqlResult, Type};
@@ -106,15 +105,30 @@ impl AggregateProgram {
         Ok(Some(values))
     }
 
-    fn is_buffered(&self) -> bool {
+    /// What DISTINCT compares. Trailing blanks of a `character` value do not count.
+    pub(crate) fn distinct_key(&self, args: &[Datum]) -> KeyValues {
+        let key = |(value, ty): (&Datum, &Type)| match value {
+            Datum::Text(text) if ty.oid == crate::types::oid::BPCHAR => {
+                Datum::text(text.trim_end_matches(' ').to_owned())
+            }
+            value => value.clone(),
+        };
+        args.iter().zip(&self.arg_types).map(key).collect()
+    }
+
+    /// Whether its rows are kept until the end, to be sorted or made distinct.
+    pub(crate) fn is_buffered(&self) -> bool {
         self.distinct || !self.order.is_empty()
     }
 
-    fn accumulator(&self) -> Box<dyn Accumulator> {
-        (self.make)(&CallTypes {
+    pub(crate) fn accumulator(&self) -> Box<dyn Accumulator> {
+        let mut accumulator = (self.make)(&CallTypes {
             args: &self.arg_types,
             result: self.result,
-        })
+        });
+        let order: Vec<_> = self.order.iter().map(|key| (key.descending, key.nulls_first)).collect();
+        accumulator.set_order(&order);
+        accumulator
     }
 }
 
@@ -156,21 +170,18 @@ impl GroupState {
                 Ok(0)
             }
             GroupState::Direct(accumulator) => {
-                // Only accumulators that keep what they see grow; asking each time would cost more than it tells.
+                let before = accumulator.size();
                 accumulator.add_with(session, args)?;
-                Ok(if aggregate.keeps_rows() {
-                    args.iter().map(datum_size).sum()
-                } else {
-                    0
-                })
+                Ok(accumulator.size().saturating_sub(before))
             }
             GroupState::Buffered { rows, seen } => {
                 let count = aggregate.args.len();
-                if aggregate.distinct && !seen.insert(KeyValues::of(&args[..count])) {
+                if aggregate.distinct && !seen.insert(aggregate.distinct_key(&args[..count])) {
                     return Ok(0);
                 }
                 rows.push(args.to_vec());
-                Ok(args.iter().map(datum_size).sum::<usize>() * if aggregate.distinct { 2 } else { 1 })
+                let key = usize::from(aggregate.distinct) * size_of::<KeyValues>();
+                Ok(size_of::<Vec<Datum>>() + key + args.iter().map(Datum::size).sum::<usize>())
             }
         }
     }
@@ -182,7 +193,7 @@ impl GroupState {
             GroupState::Direct(accumulator) => accumulator.finish(),
             GroupState::Buffered { rows, .. } => {
                 let count = aggregate.args.len();
-                if aggregate.order.is_empty() {
+                if aggregate.distinct {
                     // DISTINCT sorts by the arguments, as PostgreSQL does: array_agg(DISTINCT x) comes out sorted.
                     rows.sort_by(|left, right| {
                         left.iter()
@@ -191,7 +202,8 @@ impl GroupState {
                             .find(|ordering| ordering.is_ne())
                             .unwrap_or(std::cmp::Ordering::Equal)
                     });
-                } else {
+                }
+                if !aggregate.order.is_empty() {
                     rows.sort_by(|left, right| compare_keys(&left[count..], &right[count..], &aggregate.order));
                 }
                 let mut accumulator = aggregate.accumulator();

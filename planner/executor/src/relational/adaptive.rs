@@ -147,16 +147,20 @@ pub fn is_columnar(plan: &dyn Plan) -> bool {
     let any = plan.as_any();
     if let Some(plan) = any.downcast_ref::<AggregatePlan>() {
         let has_one_set = matches!(plan.sets.as_slice(), [set] if set.len() == plan.groups.len());
-        return has_one_set && plan.groupings.is_empty() && plan.subplans.is_empty();
+        let calls = plan.aggregates.iter();
+        let is_volatile = calls
+            .flat_map(|call| call.args.iter().chain(&call.filter))
+            .any(Program::is_volatile);
+        return has_one_set && plan.groupings.is_empty() && plan.subplans.is_empty() && !is_volatile;
     }
     if let Some(plan) = any.downcast_ref::<SortPlan>() {
         return plan.subplans.is_empty();
     }
     if let Some(plan) = any.downcast_ref::<HashJoinPlan>() {
-        return plan.subplans.is_empty();
+        return plan.subplans.is_empty() && !plan.on.iter().any(Program::is_volatile);
     }
     if let Some(plan) = any.downcast_ref::<FilterPlan>() {
-        return plan.subplans.is_empty();
+        return plan.subplans.is_empty() && !plan.conditions.iter().any(Program::is_volatile);
     }
     if let Some(plan) = any.downcast_ref::<ProjectPlan>() {
         return plan.subplans.is_empty() && !plan.values.iter().any(Program::is_volatile);

@@ -5,12 +5,17 @@ use storage::Datum;
 /// Rows an operator asks its input for when it has no reason to ask for fewer.
 pub const BATCH_ROWS: usize = 1024;
 
+/// Bytes at which a batch ends, however few rows it has.
+pub const BATCH_BYTES: usize = 1 << 20;
+
 /// Rows of one width, row after row.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     width: usize,
     count: usize,
     values: Vec<Datum>,
+    /// How many of the first values [`Batch::estimated_size`] has looked at, and their bytes.
+    measured: (usize, usize),
 }
 
 impl Batch {
@@ -20,6 +25,7 @@ impl Batch {
             width,
             count: 0,
             values: Vec::new(),
+            measured: (0, 0),
         }
     }
 
@@ -29,6 +35,7 @@ impl Batch {
             width,
             count: 0,
             values: Vec::with_capacity(width * rows),
+            measured: (0, 0),
         }
     }
 
@@ -44,7 +51,12 @@ impl Batch {
     /// A batch of `count` rows whose values stand one after another.
     pub fn from_values(width: usize, count: usize, values: Vec<Datum>) -> Self {
         debug_assert_eq!(values.len(), width * count, "as many values as rows times columns");
-        Self { width, count, values }
+        Self {
+            width,
+            count,
+            values,
+            measured: (0, 0),
+        }
     }
 
     /// Number of rows.
@@ -114,6 +126,7 @@ impl Batch {
     pub fn pop(&mut self) {
         self.count -= 1;
         self.values.truncate(self.count * self.width);
+        self.measured = (0, 0);
     }
 
     /// Appends another batch of the same width.
@@ -134,8 +147,10 @@ impl Batch {
             width: self.width,
             count: self.count - at,
             values,
+            measured: (0, 0),
         };
         self.count = at;
+        self.measured = (0, 0);
         rest
     }
 
@@ -155,21 +170,23 @@ impl Batch {
         (0..self.count).map(|index| self.row(index))
     }
 
-    /// Bytes held, roughly.
-    pub fn size(&self) -> usize {
-        self.values.iter().map(datum_size).sum::<usize>() + size_of::<Self>()
+    /// All values, row after row.
+    pub fn values(&self) -> &[Datum] {
+        &self.values
     }
-}
 
-/// Bytes a value holds, roughly: what is shared is counted wherever it is seen.
-pub fn datum_size(datum: &Datum) -> usize {
-    size_of::<Datum>()
-        + match datum {
-            Datum::Text(text) | Datum::Json(text) => text.len() + 16,
-            Datum::Bytea(bytes) => bytes.len(),
-            Datum::Jsonb(document) => document.size(),
-            Datum::Array(array) => array.elements.iter().map(datum_size).sum(),
-            Datum::Record(fields) => fields.iter().map(datum_size).sum(),
-            _ => 0,
+    /// Bytes that a copy of the values would take. Only rows added since the last call are looked at.
+    pub fn estimated_size(&mut self) -> usize {
+        let (count, bytes) = &mut self.measured;
+        for value in &self.values[*count..] {
+            *bytes += value.estimated_size();
         }
+        *count = self.values.len();
+        *bytes
+    }
+
+    /// Whether the batch has `rows_max` rows or [`BATCH_BYTES`] bytes.
+    pub fn is_full(&mut self, rows_max: usize) -> bool {
+        self.count >= rows_max || self.estimated_size() >= BATCH_BYTES
+    }
 }

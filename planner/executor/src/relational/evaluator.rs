@@ -8,8 +8,12 @@ use storage::Datum;
 use crate::SqlResult;
 use crate::eval::{EvalState, Program, SubqueryCall, SubqueryRows};
 use crate::relational::batch::BATCH_ROWS;
+use crate::relational::memory::Reservation;
 use crate::relational::plan::Plan;
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
+
+/// Bytes of results of correlated subqueries at which an operator forgets them.
+const CACHED_BYTES_MAX: usize = 16 << 20;
 
 /// A planned subquery of an expression.
 #[derive(Debug)]
@@ -39,7 +43,10 @@ pub struct Evaluator {
     pub(crate) frame: Frame,
     subplans: SubPlans,
     state: EvalState,
+    /// Memory of the results that are kept for the statement.
     reservation: Reservation,
+    /// Bytes of the other results that `state` may have cached.
+    cached_bytes: usize,
 }
 
 impl Evaluator {
@@ -51,6 +58,7 @@ impl Evaluator {
             subplans: subplans.clone(),
             state: EvalState::default(),
             reservation: Reservation::new(runtime),
+            cached_bytes: 0,
         }
     }
 
@@ -58,6 +66,9 @@ impl Evaluator {
     pub async fn eval(&mut self, program: &Program, row: &[Datum]) -> SqlResult<Datum> {
         if !program.has_subquery() {
             return program.eval_with(row, &self.runtime.eval_context(&self.frame), &mut self.state);
+        }
+        if self.cached_bytes > CACHED_BYTES_MAX {
+            (self.state, self.cached_bytes) = Default::default();
         }
         loop {
             let context = self.runtime.eval_context(&self.frame);
@@ -106,16 +117,23 @@ impl Evaluator {
         let mut operator = subplan.plan.clone().open(&self.runtime, &frame)?;
         let wanted = call.rows_wanted.unwrap_or(usize::MAX);
         let mut rows = Vec::new();
+        let mut passing = Reservation::new(&self.runtime);
+        let memory = match subplan.once {
+            Some(_) => &mut self.reservation,
+            None => &mut passing,
+        };
         while rows.len() < wanted {
             let Some(batch) = operator.next(BATCH_ROWS.min(wanted - rows.len())).await? else {
                 break;
             };
-            self.reservation.grow(batch.size())?;
+            memory.count(batch.len() * size_of::<Vec<Datum>>());
+            memory.hold(batch.values())?;
             for row in batch.rows() {
                 rows.push(subplan.slots.iter().map(|slot| row[*slot].clone()).collect());
             }
             self.runtime.breathe().await?;
         }
+        self.cached_bytes += passing.bytes();
         let rows = SubqueryRows::new(rows, subplan.keep);
         if let Some(number) = subplan.once {
             self.runtime.once.lock().insert(number, rows.clone());

@@ -20,6 +20,7 @@ use crate::relational::plan::Plan;
 use crate::relational::read_locks::ReadLocks;
 use crate::relational::read_paths::of_scan;
 use crate::relational::source::TransactionSource;
+use crate::session::ExecutionSession;
 use crate::statement::StatementContext;
 use crate::types::oid;
 
@@ -79,6 +80,11 @@ impl<'p> KeyedPlan<'p> {
     /// Table that is read, and the version this was planned for.
     pub fn table(&self) -> (u32, u64) {
         (self.scan.table.id, self.scan.table.version)
+    }
+
+    /// Counts one scan of the primary key.
+    pub fn count_scan(&self, session: &dyn ExecutionSession) {
+        self.scan.count_scan(session);
     }
 
     /// Key of the row, or `None` if no row can qualify.

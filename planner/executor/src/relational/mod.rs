@@ -13,6 +13,7 @@
 //!  - P1 A plan is immutable; everything that changes belongs to one run of it.
 //!  - P2 An operator evaluates expressions only for rows it returns or rejects ([`plan::Operator::next`]).
 //!  - P3 Every loop over rows looks at cancellation at least once per batch, and accounts for the memory it keeps.
+//!  - P4 An operator that makes rows ends a batch when it is [full](batch::Batch::is_full), by rows or by bytes.
 
 pub mod access;
 pub mod accumulate;
@@ -20,8 +21,10 @@ pub mod adaptive;
 pub mod batch;
 pub mod build;
 pub mod conditions;
+mod deep;
 pub mod evaluator;
 pub mod keyed;
+pub mod memory;
 pub mod operators;
 pub mod plan;
 pub mod read_locks;
@@ -30,7 +33,7 @@ pub mod run_context;
 pub mod runtime;
 pub mod scope;
 pub mod source;
-pub mod spill;
+mod spill;
 
 pub use crate::optimizer as rewrite;
 pub use keyed::KeyedPlan;

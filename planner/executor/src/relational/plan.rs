@@ -10,6 +10,7 @@ use crate::SqlResult;
 use crate::eval::Layout;
 use crate::explain::node::Node;
 use crate::relational::batch::Batch;
+use crate::relational::memory::Reservation;
 use crate::relational::runtime::{Frame, Runtime};
 
 /// A compiled relation: immutable, shared between runs and sessions.
@@ -38,10 +39,16 @@ pub trait Operator: Send {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>>;
 }
 
-/// All rows of a run.
-pub(crate) async fn collect(operator: &mut dyn Operator, runtime: &Runtime, width: usize) -> SqlResult<Batch> {
+/// All rows of a run, for an operator that cannot spill them.
+pub(crate) async fn collect(
+    operator: &mut dyn Operator,
+    runtime: &Runtime,
+    width: usize,
+    memory: &mut Reservation,
+) -> SqlResult<Batch> {
     let mut all = Batch::new(width);
     while let Some(batch) = operator.next(super::batch::BATCH_ROWS).await? {
+        memory.hold(batch.values())?;
         all.append(batch);
         runtime.breathe().await?;
     }

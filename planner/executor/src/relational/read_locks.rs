@@ -224,6 +224,10 @@ impl ReadLocks {
                 let paths = self.paths.iter().filter(|_| !covers).map(read);
                 [request(part.clone(), *mode)].into_iter().chain(paths).collect()
             }
+            // An increment alone: the row must not appear or vanish before it is made.
+            Some(Wants::Paths(written)) if written.is_empty() && self.paths.is_empty() => {
+                vec![request(RowPart::Identity, Mode::Shared)]
+            }
             Some(Wants::Paths(written)) => {
                 let writes = written
                     .iter()

@@ -1,7 +1,7 @@
 //! Runtime: what the operators of one statement share; Frame: what changes between runs of a subplan.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use ahash::AHashMap;
@@ -19,6 +19,7 @@ use crate::explain::Observer;
 use crate::modify::writer::StatementWrites;
 use crate::relational::QueryScope;
 use crate::relational::adaptive::{BegunScans, ColumnarEngine};
+use crate::relational::memory::Budget;
 use crate::relational::operators::cte::CteBuffer;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::{ColumnReads, QueryReads};
@@ -103,11 +104,11 @@ pub struct Runtime {
 }
 
 impl Runtime {
-    /// Fails if the statement was cancelled.
+    /// Fails if the statement was cancelled, or has exhausted the node's memory.
     pub fn check(&self) -> SqlResult<()> {
         match self.cancel.is_cancelled() {
             true => Err(cancelled()),
-            false => Ok(()),
+            false => self.budget.check_heap(),
         }
     }
 
@@ -221,72 +222,5 @@ impl CteScope {
             scope = &link.parent;
         }
         None
-    }
-}
-
-/// Memory a statement may hold in its operators.
-#[derive(Debug)]
-pub struct Budget {
-    used: AtomicUsize,
-    bytes_max: usize,
-}
-
-impl Budget {
-    /// A budget of so many bytes.
-    pub fn new(bytes_max: usize) -> Arc<Budget> {
-        Arc::new(Budget {
-            used: AtomicUsize::new(0),
-            bytes_max,
-        })
-    }
-
-    /// Bytes in use.
-    pub fn used(&self) -> usize {
-        self.used.load(Ordering::Relaxed)
-    }
-}
-
-/// A part of a [`Budget`], given back when dropped.
-#[derive(Debug)]
-pub struct Reservation {
-    budget: Arc<Budget>,
-    bytes: usize,
-}
-
-impl Reservation {
-    /// An empty reservation.
-    pub fn new(runtime: &Runtime) -> Self {
-        Self {
-            budget: runtime.budget.clone(),
-            bytes: 0,
-        }
-    }
-
-    /// Takes more bytes.
-    ///
-    /// # Errors
-    /// 53200 beyond the budget.
-    pub fn grow(&mut self, bytes: usize) -> SqlResult<()> {
-        let before = self.budget.used.fetch_add(bytes, Ordering::Relaxed);
-        self.bytes += bytes;
-        if before + bytes > self.budget.bytes_max {
-            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").detail(format!(
-                "The statement needs more than {} bytes for its working set.",
-                self.budget.bytes_max
-            )));
-        }
-        Ok(())
-    }
-
-    /// Gives all bytes back.
-    pub fn release(&mut self) {
-        self.budget.used.fetch_sub(self.bytes, Ordering::Relaxed);
-        self.bytes = 0;
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.release();
     }
 }

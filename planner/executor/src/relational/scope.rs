@@ -16,65 +16,72 @@ use crate::eval::{Layout, OuterScope, Program, SessionView};
 use crate::explain::Observer;
 use crate::optimizer::constants::{fold, fold_rel};
 use crate::optimizer::optimise;
+use crate::optimizer::unions::balance_unions;
 use crate::relational::batch::BATCH_ROWS;
 use crate::relational::build::Builder;
 use crate::relational::build::describe::Recorder;
+use crate::relational::deep::DeepStream;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::Budget;
 use crate::relational::plan::Plan;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::QueryReads;
-use crate::relational::runtime::{Budget, Frame, ModifyHook, RowBatches, Runtime};
+use crate::relational::runtime::{Frame, ModifyHook, RowBatches, Runtime};
 use crate::relational::source::{RowSource, TransactionSource};
 use crate::routine::{inline_expr, inline_rel};
 use crate::session::ExecutionSession;
 use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
-
-/// Memory one statement may hold in its operators.
-pub const STATEMENT_BYTES_MAX: usize = 1 << 30;
+use planner_binder::depth::Depth;
 
 /// A planned query: may be kept and run again with other parameters as long as the tables it uses stay what they are.
 #[derive(Clone, Debug)]
 pub struct QueryPlan {
     /// The plan; its rows hold the query's columns in order.
     pub plan: Arc<dyn Plan>,
+    /// Depth of the query.
+    pub depth: Depth,
 }
 
 /// Plans a query.
 pub fn plan_query(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView) -> SqlResult<QueryPlan> {
-    let mut scope = OuterScope::default();
-    let mut rel = rel.clone();
-    inline_rel(&mut rel, session)?;
-    fold_rel(&mut rel, session)?;
-    let reads = Arc::new(QueryReads {
-        rel: optimise(rel),
-        outputs: columns.to_vec(),
-    });
-    let plan = Builder::for_query(session, &reads).build_exactly(&reads.rel, columns, &mut scope)?;
-    match scope.columns() {
-        [] => Ok(QueryPlan { plan }),
-        [column, ..] => Err(SqlError::new(
-            SqlState::INTERNAL_ERROR,
-            format!("column {} is used outside of the relation that produces it", column.0),
-        )),
-    }
+    plan_with(rel, columns, session, None)
 }
 
 /// Plans a query, with notes for EXPLAIN.
 pub fn plan_noted(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, verbose: bool) -> SqlResult<QueryPlan> {
-    let mut scope = OuterScope::default();
-    let mut rel = rel.clone();
-    inline_rel(&mut rel, session)?;
-    fold_rel(&mut rel, session)?;
-    let reads = Arc::new(QueryReads {
-        rel: optimise(rel),
-        outputs: columns.to_vec(),
-    });
-    let recorder = Recorder::new(Arc::new(Names::of_query(&reads.rel, verbose)));
-    let plan = Builder::for_query(session, &reads)
-        .noting(recorder)
-        .build_exactly(&reads.rel, columns, &mut scope)?;
-    Ok(QueryPlan { plan })
+    plan_with(rel, columns, session, Some(verbose))
+}
+
+/// `notes` says whether they are verbose, if there are to be any.
+fn plan_with(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, notes: Option<bool>) -> SqlResult<QueryPlan> {
+    let mut rel = Depth::of_rel(rel).run(|| {
+        let mut rel = rel.clone();
+        balance_unions(&mut rel);
+        inline_rel(&mut rel, session).map(|()| rel)
+    })?;
+    // It may be shallower now, or deeper by the inlined functions.
+    let depth = Depth::of_rel(&rel).check()?;
+    depth.run(|| {
+        let mut scope = OuterScope::default();
+        fold_rel(&mut rel, session)?;
+        let reads = Arc::new(QueryReads {
+            rel: optimise(rel),
+            outputs: columns.to_vec(),
+        });
+        let mut builder = Builder::for_query(session, &reads);
+        if let Some(verbose) = notes {
+            builder = builder.noting(Recorder::new(Arc::new(Names::of_query(&reads.rel, verbose))));
+        }
+        let plan = builder.build_exactly(&reads.rel, columns, &mut scope)?;
+        match scope.columns() {
+            [column, ..] if notes.is_none() => Err(SqlError::new(
+                SqlState::INTERNAL_ERROR,
+                format!("column {} is used outside of the relation that produces it", column.0),
+            )),
+            _ => Ok(QueryPlan { plan, depth }),
+        }
+    })
 }
 
 /// Plans and runs a query.
@@ -115,7 +122,7 @@ impl QueryScope {
         cancel: CancellationToken,
         modify: Arc<dyn ModifyHook>,
     ) -> Self {
-        let budget = Budget::new(STATEMENT_BYTES_MAX);
+        let budget = Budget::new(session.clone(), source.clone());
         let once = Mutex::new(AHashMap::new());
         let runtime = Runtime {
             source,
@@ -189,7 +196,8 @@ impl QueryScope {
 
     /// Runs a planned query. Dropping the stream stops it.
     pub fn run_plan(&self, plan: &QueryPlan) -> SqlResult<RowBatches> {
-        let operator = plan.plan.clone().open(&self.runtime, &self.frame)?;
+        let depth = plan.depth;
+        let operator = depth.run(|| plan.plan.clone().open(&self.runtime, &self.frame))?;
         let runtime = self.runtime.clone();
         let batches = stream::unfold(Some((operator, runtime)), |state| async {
             let (mut operator, runtime) = state?;
@@ -203,7 +211,10 @@ impl QueryScope {
                 Err(error) => Some((Err(error), None)),
             }
         });
-        Ok(Box::pin(batches))
+        Ok(match depth.is_shallow() {
+            true => Box::pin(batches),
+            false => Box::pin(DeepStream::new(Box::pin(batches), depth)),
+        })
     }
 
     /// Compiles expressions over rows that hold these columns in order.
@@ -224,6 +235,11 @@ pub struct CompiledExprs {
 impl CompiledExprs {
     /// Compiles expressions over a layout; subqueries in them are planned.
     pub fn new(layout: &Layout, exprs: &[&Expr], session: &dyn SessionView) -> SqlResult<Self> {
+        let depth = exprs.iter().map(|expr| Depth::of_expr(expr)).max().unwrap_or_default();
+        depth.run(|| Self::compile(layout, exprs, session))
+    }
+
+    fn compile(layout: &Layout, exprs: &[&Expr], session: &dyn SessionView) -> SqlResult<Self> {
         let mut scope = OuterScope::default();
         let mut builder = Builder::new(session);
         let mut expressions = builder.expressions(layout, &mut scope);

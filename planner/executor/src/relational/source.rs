@@ -1,7 +1,9 @@
 //! RowSource: where scans read. The transaction in production, tables in memory in tests.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
-use storage::{Path, Row};
+use storage::{Engine, Path, Row};
 use txn::transaction::{EntryStream, RowStream};
 use txn::{IndexId, Isolation, Key, KeyRange, LockRequest, LockWait, LockedRow, Selection, ShardRows, Shares, TableId};
 
@@ -43,6 +45,10 @@ pub trait RowSource: Send + Sync {
     fn reads_under_locks(&self) -> bool {
         false
     }
+    /// The data directory that temporary files go to; without one they go to the system's.
+    fn engine(&self) -> Option<Arc<Engine>> {
+        None
+    }
 }
 
 /// The transaction of a statement as a source.
@@ -61,6 +67,10 @@ impl TransactionSource {
 
 #[async_trait]
 impl RowSource for TransactionSource {
+    fn engine(&self) -> Option<Arc<Engine>> {
+        Some(self.context.transaction.engine())
+    }
+
     fn scan(&self, table: TableId, selection: &Selection, range: KeyRange, reverse: bool) -> RowStream {
         let transaction = &self.context.transaction;
         transaction.scan_selected(table, selection.clone(), range, reverse)

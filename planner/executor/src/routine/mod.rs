@@ -18,4 +18,4 @@ mod run;
 pub use planner_binder::inline::{inline_expr, inline_fully, inline_rel};
 pub use run::Calls;
 pub(crate) use run::run;
-pub use run::{RoutineCall, bind_statements};
+pub use run::{RoutineCall, Step, bind_statements};

@@ -13,6 +13,8 @@ use crate::bind::{Binder, BoundStatement, StatementKind};
 use crate::catalog::{Catalog, Routine};
 use crate::eval::SessionView;
 use crate::functions::{Function, Volatility};
+use crate::parse::Statement;
+use crate::parse::ddl::Ddl;
 use crate::statement::{DataStatement, Execution, StatementContext};
 use crate::types::{is_row, oid};
 use crate::{SqlError, SqlResult, SqlState, Type, parse};
@@ -41,8 +43,23 @@ pub struct Calls {
     plans: Arc<Mutex<Plans>>,
 }
 
-/// Plans by function and argument types.
-type Plans = HashMap<(u32, Vec<u32>), Arc<[DataStatement]>>;
+/// Plans by function, argument types and role: `set_config` can change the role in the middle of a statement.
+type Plans = HashMap<(u32, Vec<u32>, u32), Arc<[Step<DataStatement>]>>;
+
+impl Calls {
+    /// Whether the statement is part of a function's body.
+    pub fn is_in_function(&self) -> bool {
+        self.depth > 0
+    }
+}
+
+/// A statement of a function's body.
+pub enum Step<T> {
+    /// A query or a data-modifying statement, bound or planned.
+    Data(T),
+    /// REFRESH MATERIALIZED VIEW, which resolves its name when it runs.
+    Refresh(parse::Parsed, Arc<Ddl>),
+}
 
 /// Binds the statements of a body; `origin` characters stand before it in the client's text, if it is there.
 ///
@@ -55,22 +72,34 @@ pub fn bind_statements(
     types: &[u32],
     result: Type,
     origin: Option<u32>,
-) -> SqlResult<Vec<BoundStatement>> {
+) -> SqlResult<Vec<Step<BoundStatement>>> {
     let statements = routine
         .statements()
         .map_err(|error| error.shifted(origin.unwrap_or(0)))?;
-    if statements.is_empty() && result.oid != oid::VOID {
+    if statements.last().is_none_or(|last| as_refresh(last).is_some()) && result.oid != oid::VOID {
         let declared = crate::types::format_type(routine.returns);
         let message = format!("return type mismatch in function declared to return {declared}");
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message)
             .detail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING."));
     }
     let bind = |(number, statement)| {
+        if let Some(refresh) = as_refresh(statement) {
+            return Ok(Step::Refresh(parse::Parsed::clone(statement), refresh.clone()));
+        }
         let is_last = number + 1 == statements.len();
         let mut binder = Binder::new(catalog, session, types);
-        binder.bind_routine(routine, statement, is_last.then_some(result), origin)
+        binder
+            .bind_routine(routine, statement, is_last.then_some(result), origin)
+            .map(Step::Data)
     };
     statements.iter().enumerate().map(bind).collect()
+}
+
+fn as_refresh(statement: &parse::Parsed) -> Option<&Arc<Ddl>> {
+    match &*statement.ast {
+        Statement::Ddl(command) if matches!(**command, Ddl::Refresh(_)) => Some(command),
+        _ => None,
+    }
 }
 
 /// Runs a call. A set is given as it is, anything else as one row of one value.
@@ -142,31 +171,49 @@ impl Body {
         Ok(self.result(rows))
     }
 
-    fn plans(&self, routine: &Routine) -> SqlResult<Arc<[DataStatement]>> {
+    fn plans(&self, routine: &Routine) -> SqlResult<Arc<[Step<DataStatement>]>> {
         let types: Vec<u32> = self.call.types.iter().map(|ty| ty.oid).collect();
-        let key = (routine.id, types);
+        let key = (routine.id, types, self.context.session.current_user_oid());
         let known = self.context.calls.plans.lock().get(&key).cloned();
         if let Some(plans) = known {
             return Ok(plans);
         }
         let (catalog, session) = (&self.context.catalog, &*self.context.session);
         let bound = bind_statements(catalog, session, routine, &key.1, self.call.result, None)?;
-        if let Some(statement) = bound.iter().find(|statement| statement.kind != StatementKind::Select)
-            && self.call.function.volatility != Volatility::Volatile
-        {
-            let verb = format!("{:?}", statement.kind).to_uppercase();
-            return Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!("{verb} is not allowed in a non-volatile function"),
-            ));
+        let writing_verb = |step: &Step<BoundStatement>| match step {
+            Step::Data(statement) if statement.kind == StatementKind::Select => None,
+            Step::Data(statement) => Some(format!("{:?}", statement.kind).to_uppercase()),
+            Step::Refresh(_, command) => Some(command.tag().to_string()),
+        };
+        if let Some(verb) = bound.iter().find_map(writing_verb) {
+            if self.call.function.volatility != Volatility::Volatile {
+                let message = format!("{verb} is not allowed in a non-volatile function");
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            if session.setting("transaction_read_only").as_deref() == Some("on") {
+                let message = format!("cannot execute {verb} in a read-only transaction");
+                return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
+            }
         }
-        let plans: Arc<[DataStatement]> = bound.into_iter().map(DataStatement::of).collect();
+        let plan = |step| match step {
+            Step::Data(statement) => Step::Data(DataStatement::of(statement)),
+            Step::Refresh(statement, command) => Step::Refresh(statement, command),
+        };
+        let plans: Arc<[Step<DataStatement>]> = bound.into_iter().map(plan).collect();
         self.context.calls.plans.lock().insert(key, plans.clone());
         Ok(plans)
     }
 
-    async fn statement(&self, statement: &DataStatement, is_last: bool) -> SqlResult<Vec<Vec<Datum>>> {
+    async fn statement(&self, step: &Step<DataStatement>, is_last: bool) -> SqlResult<Vec<Vec<Datum>>> {
         let transaction = &self.context.transaction;
+        let statement = match step {
+            Step::Data(statement) => statement,
+            Step::Refresh(statement, command) => {
+                (self.executor.extensions.refresh)(&self.executor, &self.context, statement, command).await?;
+                transaction.next_command();
+                return Ok(Vec::new());
+            }
+        };
         transaction.await_tables(&statement.tables).await?;
         let changes_rows = statement.changes_rows();
         if changes_rows {

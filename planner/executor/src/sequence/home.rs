@@ -88,3 +88,16 @@ impl Service for Home {
         Ok(serde_json::to_vec(&answer).map_err(failed)?.into())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_messages() {
+        golden::Layouts::default()
+            .of::<Ask>()
+            .of::<Answer>()
+            .check("src/sequence/golden_messages.txt");
+    }
+}

@@ -7,6 +7,7 @@ use storage::{Array, Datum};
 use super::at;
 use crate::call::argument;
 use crate::types::array::{DIMENSIONS_MAX, too_many_dimensions};
+use crate::types::size;
 use crate::{Accumulator, CallTypes};
 use crate::{SqlError, SqlResult, SqlState, types};
 
@@ -21,7 +22,9 @@ impl Accumulator for StringJoin {
         };
         match &mut self.0 {
             Some(joined) => {
-                joined.push_str(argument::<Option<&str>>(args, 1)?.unwrap_or_default());
+                let delimiter = argument::<Option<&str>>(args, 1)?.unwrap_or_default();
+                size::reserve(joined, delimiter.len() + value.len())?;
+                joined.push_str(delimiter);
                 joined.push_str(value);
             }
             None => self.0 = Some(value.to_owned()),
@@ -49,7 +52,9 @@ impl Accumulator for BytesJoin {
         };
         match &mut self.0 {
             Some(joined) => {
-                joined.extend(argument::<Option<&[u8]>>(args, 1)?.unwrap_or_default());
+                let delimiter = argument::<Option<&[u8]>>(args, 1)?.unwrap_or_default();
+                let _room = size::admit_growth(joined.len(), joined.capacity(), delimiter.len() + value.len())?;
+                joined.extend(delimiter);
                 joined.extend(value);
             }
             None => self.0 = Some(value.to_owned()),

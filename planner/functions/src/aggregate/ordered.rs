@@ -145,7 +145,7 @@ impl Accumulator for Percentile {
     }
 
     fn size(&self) -> usize {
-        64 + self.values.len() * size_of::<Datum>()
+        64 + self.values.len() * self.values.first().map_or(0, Datum::estimated_size)
     }
 }
 

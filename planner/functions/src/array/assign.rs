@@ -91,6 +91,7 @@ fn grow(array: &mut Array, length: i32, lower: i32, first: i32, last: i32) -> Sq
     if new_length > types::array::ELEMENTS_MAX || new_end > i64::from(i32::MAX) {
         return Err(too_large());
     }
+    let _room = types::size::admit_array(2 * new_length as usize, 0)?;
     if new_lower < lower {
         array
             .elements

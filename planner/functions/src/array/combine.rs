@@ -5,7 +5,7 @@ use std::sync::Arc;
 use storage::{Array, Datum};
 
 use super::{checked, null_error, subscript_error};
-use crate::types;
+use crate::types::{self, size};
 use crate::{CallContext, compare};
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -110,6 +110,8 @@ pub fn concatenate(a: Option<&Arc<Array>>, b: Option<&Arc<Array>>) -> SqlResult<
             "Arrays with differing {what} are not compatible for concatenation."
         ));
     }
+    let content = size::content(&a.elements) + size::content(&b.elements);
+    let _room = size::admit_array(a.elements.len() + b.elements.len(), content)?;
     let elements = a.elements.iter().chain(&b.elements).cloned().collect();
     let array = checked(Array {
         element_type: a.element_type,
@@ -158,11 +160,14 @@ pub fn replace(array: Option<&Array>, from: &Datum, to: &Datum) -> SqlResult<Opt
         return Ok(None);
     };
     let mut result = array.clone();
+    let mut count = 0;
     for element in &mut result.elements {
         if same(element, from)? {
             *element = to.clone();
+            count += 1;
         }
     }
+    let _room = size::admit_array(0, size::content(std::slice::from_ref(to)).saturating_mul(count))?;
     Ok(Some(result))
 }
 
@@ -219,6 +224,8 @@ pub fn fill(
             elements: Vec::new(),
         });
     }
+    let content = size::content(std::slice::from_ref(value)).saturating_mul(count as usize);
+    let _room = size::admit_array(count as usize, content)?;
     let dimensions = lengths.into_iter().zip(lowers).collect();
     checked(Array {
         element_type,

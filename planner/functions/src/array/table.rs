@@ -34,6 +34,11 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3179, "cardinality", &[ANYARRAY], INT4, |_, a| unary(|x: &Array| x.elements.len() as i32, a)),
     // PostgreSQL has this one in information_schema, where drivers call it; its number there is not fixed.
     rows(13200, "_pg_expandarray", &[INT2VECTOR], RECORD, shape::expand).columns(&[("x", INT2), ("n", INT4)]),
+    rows(13201, "_pg_expandarray", &[INT2_ARRAY], RECORD, shape::expand).columns(&[("x", INT2), ("n", INT4)]),
+    rows(13202, "_pg_expandarray", &[INT4_ARRAY], RECORD, shape::expand).columns(&[("x", INT4), ("n", INT4)]),
+    rows(13203, "_pg_expandarray", &[OIDVECTOR], RECORD, shape::expand).columns(&[("x", OID), ("n", INT4)]),
+    rows(13204, "_pg_expandarray", &[OID_ARRAY], RECORD, shape::expand).columns(&[("x", OID), ("n", INT4)]),
+    rows(13205, "_pg_expandarray", &[TEXT_ARRAY], RECORD, shape::expand).columns(&[("x", TEXT), ("n", INT4)]),
     rows(2331, "unnest", &[ANYARRAY], ANYELEMENT, shape::unnest),
     rows(1191, "generate_subscripts", &[ANYARRAY, INT4, BOOL], INT4, shape::subscripts),
     rows(1192, "generate_subscripts", &[ANYARRAY, INT4], INT4, shape::subscripts),

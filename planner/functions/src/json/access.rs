@@ -34,7 +34,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
         JsonKind::Object => Err(invalid("cannot get array length of a non-array")),
         _ => Err(invalid("cannot get array length of a scalar")),
     }, a)),
-    scalar(3306, "jsonb_pretty", &[JSONB], TEXT, |_, a| unary(|j: &Jsonb| j.pretty(), a)),
+    scalar(3306, "jsonb_pretty", &[JSONB], TEXT, |_, a| unary(|j: &Jsonb| crate::types::size::admit_text(j.pretty_length()).map(|_room| Datum::text(j.pretty())), a)),
 
     scalar(3947, "json_object_field", &[JSON, TEXT], JSON, |_, a| binary(|j: Json<'_>, key: &str| Ok(raw(json_member(j.0, key)?)), a)),
     scalar(3948, "json_object_field_text", &[JSON, TEXT], TEXT, |_, a| binary(|j: Json<'_>, key: &str| Ok(plain(json_member(j.0, key)?)), a)),

@@ -49,7 +49,7 @@ fn form<'a>(datum: &'a Datum, ty: Type, session: &dyn SessionFacts) -> SqlResult
         Datum::Text(text) if ty.oid != oid::CHAR => Form::Text(Cow::Borrowed(text)),
         Datum::Json(text) => Form::Json(text),
         Datum::Jsonb(document) => Form::Jsonb(document),
-        Datum::Array(array) if !matches!(ty.oid, oid::INT2VECTOR | oid::OIDVECTOR) => Form::Array(array),
+        Datum::Array(array) => Form::Array(array),
         Datum::Record(fields) => Form::Record(fields),
         Datum::Text(_)
         | Datum::Bytea(_)
@@ -57,8 +57,7 @@ fn form<'a>(datum: &'a Datum, ty: Type, session: &dyn SessionFacts) -> SqlResult
         | Datum::TimeTz(..)
         | Datum::Interval(_)
         | Datum::Uuid(_)
-        | Datum::Oid(_)
-        | Datum::Array(_) => Form::Text(printed(datum)?.into()),
+        | Datum::Oid(_) => Form::Text(printed(datum)?.into()),
     })
 }
 

@@ -71,4 +71,6 @@ pub(super) static OPERATORS: &[Operator] = &[
     op(1625, "~~*", NAME, TEXT, BOOL, 1635, 0, 1626),
     op(1627, "~~*", TEXT, TEXT, BOOL, 1633, 0, 1628),
     op(1629, "~~*", BPCHAR, TEXT, BOOL, 1660, 0, 1630),
+    op(968, "@>", ACLITEM_ARRAY, ACLITEM, BOOL, 1037, 0, 0),
+    op(974, "=", ACLITEM, ACLITEM, BOOL, 1062, 974, 0),
 ];

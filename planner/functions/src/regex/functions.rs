@@ -5,7 +5,7 @@ use storage::Datum;
 use super::{Flags, Regex, Subject, compile, similar};
 use crate::CallContext;
 use crate::call::argument;
-use crate::types::{array, oid};
+use crate::types::{array, oid, size};
 use crate::{SqlError, SqlResult, SqlState};
 
 fn invalid(message: impl Into<String>) -> SqlError {
@@ -70,6 +70,9 @@ fn matches(subject: &Subject<'_>, regex: &Regex, from: usize, limit: usize) -> S
         let (start, end) = extents[0].unwrap_or((at, at));
         // After an empty match the search goes on one character later.
         at = if end == start { end + 1 } else { end };
+        if found.len() == found.capacity() {
+            drop(size::admit_pieces(2 * found.len() * extents.len())?);
+        }
         found.push(extents);
         if at > subject.len() {
             break;
@@ -92,7 +95,7 @@ fn groups(subject: &Subject<'_>, regex: &Regex, extents: &Match) -> Datum {
 /// `regexp_match`
 pub fn first_match(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Datum> {
     let regex = compile(argument(args, 1)?, single_flags(letters(args, 2)?, "regexp_match")?)?;
-    let subject = Subject::new(argument(args, 0)?);
+    let subject = Subject::new(argument(args, 0)?)?;
     Ok(subject
         .find(&regex, 0)?
         .map_or(Datum::Null, |extents| groups(&subject, &regex, &extents)))
@@ -102,7 +105,7 @@ pub fn first_match(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<
 pub fn all_matches(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
     let (flags, is_global) = flags_of(letters(args, 2)?)?;
     let regex = compile(argument(args, 1)?, flags)?;
-    let subject = Subject::new(argument(args, 0)?);
+    let subject = Subject::new(argument(args, 0)?)?;
     let found = matches(&subject, &regex, 0, if is_global { usize::MAX } else { 1 })?;
     Ok(found
         .iter()
@@ -113,7 +116,7 @@ pub fn all_matches(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<
 /// Parts between matches. Empty matches at the ends, or right behind another match, divide nothing.
 fn split(text: &str, pattern: &str, flags: Flags) -> SqlResult<Vec<String>> {
     let regex = compile(pattern, flags)?;
-    let subject = Subject::new(text);
+    let subject = Subject::new(text)?;
     let mut parts = Vec::new();
     let mut from = 0;
     let mut at = 0;
@@ -126,6 +129,9 @@ fn split(text: &str, pattern: &str, flags: Flags) -> SqlResult<Vec<String>> {
             break;
         }
         if !is_degenerate {
+            if parts.len() == parts.capacity() {
+                drop(size::admit_pieces(2 * parts.len())?);
+            }
             parts.push(subject.slice((from, start)).to_owned());
             from = end;
         }
@@ -165,9 +171,13 @@ struct Replace<'a> {
 impl Replace<'_> {
     fn run(&self) -> SqlResult<Datum> {
         let regex = compile(self.pattern, self.flags)?;
-        let subject = Subject::new(self.text);
+        let subject = Subject::new(self.text)?;
         let limit = if self.which == 0 { usize::MAX } else { self.which };
         let found = matches(&subject, &regex, self.from, limit)?;
+        // Without references to groups the length is known, and an impossible one is refused at once.
+        if self.which == 0 && !self.with.contains('\\') {
+            drop(size::admit_text(found.len().saturating_mul(self.with.len()))?);
+        }
         let mut out = String::with_capacity(self.text.len());
         let mut copied = 0;
         for (index, extents) in found.iter().enumerate() {
@@ -176,7 +186,7 @@ impl Replace<'_> {
             }
             let (start, end) = extents[0].unwrap_or((0, 0));
             out.push_str(subject.slice((copied, start)));
-            self.write(&subject, extents, &mut out);
+            self.write(&subject, extents, &mut out)?;
             copied = end;
         }
         out.push_str(subject.slice((copied, subject.len())));
@@ -184,7 +194,8 @@ impl Replace<'_> {
     }
 
     /// Writes the replacement: `\1` is a group, `\&` the match, `\\` a backslash.
-    fn write(&self, subject: &Subject<'_>, extents: &Match, out: &mut String) {
+    fn write(&self, subject: &Subject<'_>, extents: &Match, out: &mut String) -> SqlResult<()> {
+        size::reserve(out, self.with.len())?;
         let mut chars = self.with.chars();
         while let Some(c) = chars.next() {
             if c != '\\' {
@@ -207,12 +218,14 @@ impl Replace<'_> {
                 Some(index) => {
                     chars = peek;
                     if let Some(extent) = extents.get(index).copied().flatten() {
+                        size::reserve(out, subject.slice(extent).len())?;
                         out.push_str(subject.slice(extent));
                     }
                 }
                 None => out.push('\\'),
             }
         }
+        Ok(())
     }
 }
 
@@ -278,7 +291,7 @@ pub fn replace_nth(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<
 pub fn count(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Datum> {
     let from = position(optional(args, 2, 1)?, "start")? - 1;
     let regex = compile(argument(args, 1)?, single_flags(letters(args, 3)?, "regexp_count")?)?;
-    let found = matches(&Subject::new(argument(args, 0)?), &regex, from, usize::MAX)?;
+    let found = matches(&Subject::new(argument(args, 0)?)?, &regex, from, usize::MAX)?;
     Ok(Datum::Int4(found.len() as i32))
 }
 
@@ -301,7 +314,7 @@ fn nth<'a>(
     let which = position(optional(args, 3, 1)?, "n")?;
     let group = not_negative(optional(args, group_at, 0)?, "subexpr")?;
     let regex = compile(argument(args, 1)?, single_flags(letters(args, flags_at)?, function)?)?;
-    let subject = Subject::new(argument(args, 0)?);
+    let subject = Subject::new(argument(args, 0)?)?;
     let found = matches(&subject, &regex, from, which)?;
     let extent = found
         .get(which - 1)
@@ -331,7 +344,7 @@ pub fn substr(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Datum
 /// `substring(text FROM pattern)`: the first group, or the match if there is none.
 pub fn substring(text: &str, pattern: &str) -> SqlResult<Option<String>> {
     let regex = compile(pattern, Flags::default())?;
-    let subject = Subject::new(text);
+    let subject = Subject::new(text)?;
     let extents = subject.find(&regex, 0)?;
     let index = usize::from(regex.group_count() > 0);
     Ok(extents

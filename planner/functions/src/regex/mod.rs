@@ -137,7 +137,7 @@ impl Regex {
     pub fn is_match(&self, text: &str) -> SqlResult<bool> {
         match &self.finder {
             Some(finder) => Ok(finder.is_match(text)),
-            None => Ok(Subject::new(text).find(self, 0)?.is_some()),
+            None => Ok(Subject::new(text)?.find(self, 0)?.is_some()),
         }
     }
 }
@@ -152,7 +152,9 @@ pub struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     /// Prepares a text.
-    pub fn new(text: &'a str) -> Self {
+    pub fn new(text: &'a str) -> SqlResult<Self> {
+        // A character each, and beyond ASCII its offset, in vectors that double.
+        let _room = crate::types::size::admit(text.len() * if text.is_ascii() { 8 } else { 24 })?;
         let chars: Vec<char> = text.chars().collect();
         let offsets = (chars.len() != text.len()).then(|| {
             text.char_indices()
@@ -160,7 +162,7 @@ impl<'a> Subject<'a> {
                 .chain(std::iter::once(text.len()))
                 .collect()
         });
-        Self { text, chars, offsets }
+        Ok(Self { text, chars, offsets })
     }
 
     /// Number of characters.

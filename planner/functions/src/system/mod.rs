@@ -72,12 +72,11 @@ fn format_type(context: &mut CallContext<'_>, type_oid: Option<Oid>, modifier: O
         let element = types::element_of(type_oid);
         let name = context.session.object_name(oid::REGTYPE, element.unwrap_or(type_oid));
         let brackets = if element.is_some() { "[]" } else { "" };
-        return Some(name.map_or_else(|| "???".to_owned(), |name| format!("{name}{brackets}")));
+        let unknown = || crate::lacking::type_name(type_oid).unwrap_or_else(|| "???".to_owned());
+        return Some(name.map_or_else(unknown, |name| format!("{name}{brackets}")));
     }
-    Some(types::format_type(Type::with_modifier(
-        type_oid,
-        modifier.unwrap_or(-1),
-    )))
+    let name = types::format_type(Type::with_modifier(type_oid, modifier.unwrap_or(-1)));
+    Some(types::as_session_quotes(context.session, name))
 }
 
 /// `COLLATION FOR`

@@ -9,10 +9,11 @@ use crate::CallContext;
 use crate::Function;
 use crate::call::{binary_with, nullary, nullary_with, ternary_with, unary, unary_with};
 use crate::define::{scalar, set};
+use crate::types::encoding::Encoding;
 use crate::types::oid::*;
 use crate::types::{oid, reg};
 use crate::value::{Oid, Uuid};
-use storage::{Array, Datum, Interval, Numeric};
+use storage::{Datum, Interval, Numeric};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Function] = &[
@@ -29,16 +30,17 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(9030, "inet_client_addr", &[], TEXT, |c, a| nullary_with(|c: &mut CallContext<'_>| c.session.client_address().map(|(address, _)| address), c, a)).stable(),
     scalar(9031, "inet_server_addr", &[], TEXT, |c, a| nullary_with(|c: &mut CallContext<'_>| c.session.server_address().map(|(address, _)| address), c, a)).stable(),
     scalar(1039, "getdatabaseencoding", &[], NAME, |_, a| nullary(|| "UTF8", a)).stable(),
-    scalar(810, "pg_client_encoding", &[], NAME, |_, a| nullary(|| "UTF8", a)).stable(),
-    scalar(1597, "pg_encoding_to_char", &[INT4], NAME, |_, a| unary(|x: i32| if x == 6 { "UTF8" } else { "" }, a)).stable(),
-    scalar(1264, "pg_char_to_encoding", &[NAME], INT4, |_, a| unary(|x: &str| if matches!(x.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode") { 6 } else { -1 }, a)).stable(),
-    scalar(2319, "pg_encoding_max_length", &[INT4], INT4, |_, a| unary(|x: i32| (x == 6).then_some(4), a)),
+    scalar(810, "pg_client_encoding", &[], NAME, |c, a| nullary_with(|c: &mut CallContext<'_>| c.session.style().encoding.name(), c, a)).stable(),
+    scalar(1597, "pg_encoding_to_char", &[INT4], NAME, |_, a| unary(|x: i32| Encoding::from_number(x).map_or("", Encoding::name), a)).stable(),
+    scalar(1264, "pg_char_to_encoding", &[NAME], INT4, |_, a| unary(|x: &str| Encoding::from_name(x).map_or(-1, Encoding::number), a)).stable(),
+    scalar(2319, "pg_encoding_max_length", &[INT4], INT4, |_, a| unary(|x: i32| Encoding::from_number(x).map(|found| found.character_size_max() as i32), a)),
     scalar(2077, "current_setting", &[TEXT], TEXT, |c, a| unary_with(|c: &mut CallContext<'_>, x: &str| current_setting(c, x, false), c, a)).stable(),
     scalar(3294, "current_setting", &[TEXT, BOOL], TEXT, |c, a| binary_with(current_setting, c, a)).stable(),
     scalar(2078, "set_config", &[TEXT, TEXT, BOOL], TEXT, set_config).lenient().volatile(),
     scalar(3810, "pg_is_in_recovery", &[], BOOL, |_, a| nullary(|| false, a)).volatile(),
-    scalar(2854, "pg_my_temp_schema", &[], OID, |_, a| nullary(|| Oid(0), a)).stable(),
-    scalar(2855, "pg_is_other_temp_schema", &[OID], BOOL, |_, a| unary(|_: Oid| false, a)).stable(),
+    scalar(2854, "pg_my_temp_schema", &[], OID, |c, a| c.session.catalog_call("pg_my_temp_schema", a)).stable(),
+    scalar(2855, "pg_is_other_temp_schema", &[OID], BOOL, |c, a| c.session.catalog_call("pg_is_other_temp_schema", a)).stable(),
+    scalar(3809, "pg_export_snapshot", &[], TEXT, |c, a| c.session.catalog_call("pg_export_snapshot", a)).volatile(),
     scalar(315, "pg_jit_available", &[], BOOL, |_, a| nullary(|| false, a)).volatile(),
     scalar(3163, "pg_trigger_depth", &[], INT4, |_, a| nullary(|| 0i32, a)).stable(),
     // Types.
@@ -67,10 +69,8 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(2288, "pg_size_pretty", &[INT8], TEXT, |_, a| unary(|x: i64| size_pretty(&Numeric::from(x)), a)),
     scalar(3166, "pg_size_pretty", &[NUMERIC], TEXT, |_, a| unary(size_pretty, a)),
     scalar(3334, "pg_size_bytes", &[TEXT], INT8, |_, a| unary(size_bytes, a)),
-    scalar(438, "num_nulls", &[ANY], INT4, |_, a| Ok(Datum::Int4(nulls(a)))).lenient().variadic(),
-    scalar(440, "num_nonnulls", &[ANY], INT4, |_, a| Ok(Datum::Int4(a.len() as i32 - nulls(a)))).lenient().variadic(),
-    scalar(9032, "num_nulls variadic", &[ANYARRAY], INT4, |_, a| unary(|x: Option<&Array>| x.map(|x| nulls(&x.elements)), a)).lenient(),
-    scalar(9033, "num_nonnulls variadic", &[ANYARRAY], INT4, |_, a| unary(|x: Option<&Array>| x.map(|x| x.elements.len() as i32 - nulls(&x.elements)), a)).lenient(),
+    scalar(438, "num_nulls", &[ANY], INT4, |c, a| Ok(listed(c, a).map(nulls).into())).lenient().variadic(),
+    scalar(440, "num_nonnulls", &[ANY], INT4, |c, a| Ok(listed(c, a).map(|a| a.len() as i32 - nulls(a)).into())).lenient().variadic(),
     scalar(2626, "pg_sleep", &[FLOAT8], VOID, |c, a| unary_with(|c: &mut CallContext<'_>, x: f64| sleep(c, x), c, a)).volatile(),
     scalar(3935, "pg_sleep_for", &[INTERVAL], VOID, |c, a| unary_with(|c: &mut CallContext<'_>, x: Interval| sleep(c, interval_seconds(x)), c, a)).volatile(),
     scalar(3936, "pg_sleep_until", &[TIMESTAMPTZ], VOID, |c, a| unary_with(sleep_until, c, a)).volatile(),
@@ -276,6 +276,12 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(817, "current_query", &[], TEXT, |c, a| c.session.catalog_call("current_query", a)).lenient().volatile(),
     scalar(3943, "acldefault", &[CHAR, OID], ACLITEM_ARRAY, |c, a| c.session.catalog_call("acldefault", a)),
     scalar(1937, "pg_stat_get_backend_pid", &[INT4], INT4, |c, a| c.session.catalog_call("pg_stat_get_backend_pid", a)).stable(),
+    scalar(2274, "pg_stat_reset", &[], VOID, |c, a| c.session.catalog_call("pg_stat_reset", a)).volatile(),
+    scalar(3776, "pg_stat_reset_single_table_counters", &[OID], VOID, |c, a| c.session.catalog_call("pg_stat_reset_single_table_counters", a)).volatile(),
+    Function { names: &["userid", "dbid", "queryid"], ..scalar(9140, "pg_stat_statements_reset", &[OID, OID, INT8], VOID, |c, a| c.session.catalog_call("pg_stat_statements_reset", a)).defaults(&["0", "0", "0"]).volatile() },
+    // The views of statistics are never cached and never behind, so these have nothing to do.
+    scalar(2230, "pg_stat_clear_snapshot", &[], VOID, |_, _| Ok(Datum::text(""))).volatile(),
+    scalar(2137, "pg_stat_force_next_flush", &[], VOID, |_, _| Ok(Datum::text(""))).volatile(),
     // Sets.
     set(2599, "pg_timezone_abbrevs", &[], RECORD, timezone_abbreviations).stable().columns(&[("abbrev", TEXT), ("utc_offset", INTERVAL), ("is_dst", BOOL)]),
     set(2856, "pg_timezone_names", &[], RECORD, timezone_names).stable().columns(&[("name", TEXT), ("abbrev", TEXT), ("utc_offset", INTERVAL), ("is_dst", BOOL)]),
@@ -284,6 +290,20 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     set(3425, "pg_partition_ancestors", &[REGCLASS], REGCLASS, |c, a| c.session.catalog_rows("pg_partition_ancestors", a)).stable().columns(&[("relid", REGCLASS)]),
     set(3423, "pg_partition_tree", &[REGCLASS], RECORD, |c, a| c.session.catalog_rows("pg_partition_tree", a)).stable().columns(&[("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT4)]),
     scalar(3424, "pg_partition_root", &[REGCLASS], REGCLASS, |c, a| c.session.catalog_call("pg_partition_root", a)).stable(),
+    set(2084, "pg_show_all_settings", &[], RECORD, |c, a| c.session.catalog_rows("pg_show_all_settings", a)).stable().columns(&[
+        ("name", TEXT), ("setting", TEXT), ("unit", TEXT), ("category", TEXT), ("short_desc", TEXT), ("extra_desc", TEXT),
+        ("context", TEXT), ("vartype", TEXT), ("source", TEXT), ("min_val", TEXT), ("max_val", TEXT), ("enumvals", TEXT_ARRAY),
+        ("boot_val", TEXT), ("reset_val", TEXT), ("sourcefile", TEXT), ("sourceline", INT4), ("pending_restart", BOOL),
+    ]),
     set(3035, "pg_listening_channels", &[], TEXT, |c, a| c.session.catalog_rows("pg_listening_channels", a)).stable(),
     set(1936, "pg_stat_get_backend_idset", &[], INT4, |c, a| c.session.catalog_rows("pg_stat_get_backend_idset", a)).stable(),
 ];
+
+/// The arguments of a variadic call: the elements of an array marked VARIADIC, and `None` if that is NULL.
+fn listed<'a>(context: &CallContext<'_>, args: &'a [Datum]) -> Option<&'a [Datum]> {
+    match args {
+        _ if !context.types.args.last().is_some_and(|ty| ty.is_variadic_list()) => Some(args),
+        [Datum::Array(array)] => Some(&array.elements),
+        _ => None,
+    }
+}

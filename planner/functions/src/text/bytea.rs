@@ -9,6 +9,11 @@ pub fn substring(bytes: &[u8], start: i32, count: Option<i32>) -> SqlResult<Vec<
     Ok(bytes.get(first..end).unwrap_or_default().to_vec())
 }
 
+pub fn concatenate(left: &[u8], right: &[u8]) -> SqlResult<Vec<u8>> {
+    let _room = crate::types::size::admit_text(left.len() + right.len())?;
+    Ok([left, right].concat())
+}
+
 pub fn overlay(bytes: &[u8], with: &[u8], start: i32, count: i32) -> SqlResult<Vec<u8>> {
     if start <= 0 {
         return Err(super::negative_length());

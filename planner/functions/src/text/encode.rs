@@ -1,4 +1,4 @@
-//! Encodings of bytes as text (hex, base64, escape), digests, and conversion between character encodings.
+//! Encodings of bytes as text (hex, base64, escape), digests, and Unicode escapes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -91,66 +91,6 @@ pub fn md5(bytes: &[u8]) -> String {
     let mut out = String::new();
     write_hex(&Md5::digest(bytes), &mut out);
     out
-}
-
-/// Encodings that are converted; any other of PostgreSQL's is refused as not supported.
-enum Encoding {
-    Utf8,
-    Latin1,
-    Ascii,
-}
-
-fn encoding(name: &str, role: &str) -> SqlResult<Encoding> {
-    let plain: String = name
-        .chars()
-        .filter(char::is_ascii_alphanumeric)
-        .map(|c| c.to_ascii_lowercase())
-        .collect();
-    match plain.as_str() {
-        "utf8" | "unicode" => Ok(Encoding::Utf8),
-        "latin1" | "iso88591" => Ok(Encoding::Latin1),
-        "sqlascii" => Ok(Encoding::Ascii),
-        "latin2" | "latin9" | "win1252" | "win1251" | "eucjp" | "sjis" | "big5" | "gbk" | "gb18030" | "koi8r" => {
-            Err(SqlError::unsupported(format_args!("conversion of encoding \"{name}\"")))
-        }
-        _ => Err(invalid(format!("invalid {role} encoding name \"{name}\""))),
-    }
-}
-
-/// `convert_from`: bytes of an encoding as text.
-pub fn convert_from(bytes: &[u8], from: &str) -> SqlResult<String> {
-    match encoding(from, "source")? {
-        Encoding::Utf8 | Encoding::Ascii => crate::types::binary::utf8(bytes).map(str::to_owned),
-        Encoding::Latin1 => Ok(bytes.iter().map(|&byte| char::from(byte)).collect()),
-    }
-}
-
-/// `convert_to`: a text in an encoding.
-pub fn convert_to(text: &str, to: &str) -> SqlResult<Vec<u8>> {
-    match encoding(to, "destination")? {
-        Encoding::Utf8 | Encoding::Ascii => Ok(text.as_bytes().to_vec()),
-        Encoding::Latin1 => text
-            .chars()
-            .map(|c| {
-                u8::try_from(c).map_err(|_| {
-                    let shown: Vec<String> =
-                        c.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("0x{byte:02x}")).collect();
-                    SqlError::new(
-                        SqlState::UNTRANSLATABLE_CHARACTER,
-                        format!(
-                            "character with byte sequence {} in encoding \"UTF8\" has no equivalent in encoding \"LATIN1\"",
-                            shown.join(" ")
-                        ),
-                    )
-                })
-            })
-            .collect(),
-    }
-}
-
-/// `convert`: bytes of one encoding in another.
-pub fn convert(bytes: &[u8], from: &str, to: &str) -> SqlResult<Vec<u8>> {
-    convert_to(&convert_from(bytes, from)?, to)
 }
 
 /// `to_ascii`: PostgreSQL only knows it for Latin encodings.

@@ -5,7 +5,7 @@ use storage::{Array, Datum};
 use super::text_of;
 use crate::CallContext;
 use crate::call::argument;
-use crate::types::{self, Type, array, oid, quote_ident};
+use crate::types::{self, Type, array, oid, quote_ident, size};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// `quote_literal`
@@ -108,6 +108,7 @@ fn join(context: &CallContext<'_>, values: &[(Type, &Datum)], separator: &str) -
             continue;
         }
         if !is_first {
+            size::reserve(&mut out, separator.len())?;
             out.push_str(separator);
         }
         is_first = false;
@@ -212,14 +213,12 @@ fn fill(context: &CallContext<'_>, args: &[Datum], values: &[(Type, &Datum)]) ->
             write(context, ty, datum, &mut text)?;
             match kind {
                 's' => text,
-                'I' => quote_ident(&text),
+                'I' => types::as_session_quotes(context.session, quote_ident(&text)),
                 _ => quote_literal(&text),
             }
         };
         let missing = (width.unsigned_abs() as usize).saturating_sub(text.chars().count());
-        if missing > super::TEXT_BYTES_MAX {
-            return Err(super::too_large());
-        }
+        size::reserve(&mut out, text.len() + missing)?;
         if !left {
             out.extend(std::iter::repeat_n(' ', missing));
         }

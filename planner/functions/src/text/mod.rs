@@ -4,6 +4,7 @@
 //! letters change.
 
 mod bytea;
+mod convert;
 mod encode;
 pub(crate) mod format;
 pub(super) mod like;
@@ -18,18 +19,10 @@ use storage::Datum;
 use super::CallContext;
 use crate::types::character::{byte_of_char, offset_after};
 use crate::types::modifier::character_length;
-use crate::types::{self, Type};
+use crate::types::{self, Type, size};
 use crate::{SqlError, SqlResult, SqlState};
 
 pub(super) use table::FUNCTIONS;
-
-/// Longest text a function may make (PostgreSQL's MaxAllocSize).
-pub const TEXT_BYTES_MAX: usize = 0x3fff_ffff;
-
-/// 54000 for a result that is too long.
-pub fn too_large() -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "requested length too large")
-}
 
 /// Text of an argument, printed as its type at the call site.
 pub fn text_of(context: &CallContext<'_>, index: usize, datum: &Datum) -> SqlResult<String> {
@@ -51,11 +44,9 @@ fn cast_of(context: &CallContext<'_>, index: usize, datum: &Datum) -> SqlResult<
     }
 }
 
-fn concatenate(a: &str, b: &str) -> Arc<str> {
-    let mut out = String::with_capacity(a.len() + b.len());
-    out.push_str(a);
-    out.push_str(b);
-    out.into()
+fn concatenate(a: &str, b: &str) -> SqlResult<Arc<str>> {
+    let _room = size::admit_text(a.len() + b.len())?;
+    Ok([a, b].concat().into())
 }
 
 fn character_count(text: &str) -> i32 {
@@ -104,6 +95,7 @@ fn overlay(text: &str, with: &str, start: i32, count: i32) -> SqlResult<String> 
         .ok_or_else(|| crate::types::invalid::out_of_range("integer out of range"))?;
     let head = substring(text, 1, Some(start - 1))?;
     let tail = substring(text, after, None)?;
+    let _room = size::admit_text(head.len() + with.len() + tail.len())?;
     Ok([head, with, tail].concat())
 }
 
@@ -111,22 +103,42 @@ fn position(text: &str, part: &str) -> i32 {
     text.find(part).map_or(0, |at| character_count(&text[..at]) + 1)
 }
 
-fn replace(text: &str, from: &str, to: &str) -> String {
+fn replace(text: &str, from: &str, to: &str) -> SqlResult<Arc<str>> {
     if from.is_empty() {
-        text.to_owned()
-    } else {
-        text.replace(from, to)
+        return Ok(text.into());
     }
+    let growth = match to.len().saturating_sub(from.len()) {
+        0 => 0,
+        each => each.saturating_mul(text.matches(from).count()),
+    };
+    let length = text.len().saturating_add(growth);
+    let _room = size::admit_text(length)?;
+    let mut out = String::with_capacity(length);
+    let mut copied = 0;
+    for (at, _) in text.match_indices(from) {
+        out.push_str(&text[copied..at]);
+        out.push_str(to);
+        copied = at + from.len();
+    }
+    out.push_str(&text[copied..]);
+    Ok(out.into())
 }
 
-fn translate(text: &str, from: &str, to: &str) -> String {
+fn translate(text: &str, from: &str, to: &str) -> SqlResult<Arc<str>> {
     let to: Vec<char> = to.chars().collect();
-    text.chars()
+    let widest = to.iter().map(|c| c.len_utf8()).max().unwrap_or(1);
+    let _room = size::admit(3 * widest * text.len())?;
+    let translated = text
+        .chars()
         .filter_map(|c| match from.chars().position(|candidate| candidate == c) {
             Some(index) => to.get(index).copied(),
             None => Some(c),
-        })
-        .collect()
+        });
+    let out: String = translated.collect();
+    match out.len() > size::VALUE_BYTES_MAX {
+        true => Err(size::too_large()),
+        false => Ok(out.into()),
+    }
 }
 
 fn trim<'a>(text: &'a str, set: &str, start: bool, end: bool) -> &'a str {
@@ -135,26 +147,28 @@ fn trim<'a>(text: &'a str, set: &str, start: bool, end: bool) -> &'a str {
     if end { text.trim_end_matches(is_in) } else { text }
 }
 
-fn pad(text: &str, count: i32, fill: &str, at_start: bool) -> SqlResult<String> {
+fn pad(text: &str, count: i32, fill: &str, at_start: bool) -> SqlResult<Arc<str>> {
     let count = count.max(0) as usize;
     let length = character_count(text) as usize;
     if length >= count || fill.is_empty() {
-        return Ok(text[..offset(text, count)].to_owned());
+        return Ok(text[..offset(text, count)].into());
     }
     let missing = count - length;
-    if missing.saturating_mul(4) > TEXT_BYTES_MAX {
-        return Err(too_large());
+    // PostgreSQL refuses by the most bytes that so many characters could take.
+    if missing.saturating_mul(4) > size::VALUE_BYTES_MAX {
+        return Err(size::too_large());
     }
-    let padding = fill.chars().cycle().take(missing);
-    let mut out = String::with_capacity(text.len() + missing);
-    if at_start {
-        out.extend(padding);
-        out.push_str(text);
-    } else {
-        out.push_str(text);
-        out.extend(padding);
-    }
-    Ok(out)
+    let fill_length = character_count(fill) as usize;
+    let (whole, part) = (missing / fill_length, &fill[..offset(fill, missing % fill_length)]);
+    let bytes = text.len() + whole * fill.len() + part.len();
+    let _room = size::admit_text(bytes)?;
+    let padding = fill.repeat(whole);
+    let out = match at_start {
+        true => [&padding, part, text].concat(),
+        false => [text, &padding, part].concat(),
+    };
+    drop(padding);
+    Ok(out.into())
 }
 
 /// The first characters; a negative count leaves out that many at the end.
@@ -177,12 +191,10 @@ fn right(text: &str, count: i32) -> &str {
     &text[offset(text, skipped)..]
 }
 
-fn repeat(text: &str, count: i32) -> SqlResult<String> {
+fn repeat(text: &str, count: i32) -> SqlResult<Arc<str>> {
     let count = count.max(0) as usize;
-    if text.len().saturating_mul(count) > TEXT_BYTES_MAX {
-        return Err(too_large());
-    }
-    Ok(text.repeat(count))
+    let _room = size::admit_text(text.len().saturating_mul(count))?;
+    Ok(text.repeat(count).into())
 }
 
 /// Letters after a non-letter become capitals, others small.

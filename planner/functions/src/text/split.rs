@@ -4,7 +4,7 @@ use storage::{Array, Datum};
 
 use crate::CallContext;
 use crate::call::argument;
-use crate::types::{self, Type, array, oid};
+use crate::types::{self, Type, array, oid, size};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// `split_part`: the n-th part, counted from the end if negative.
@@ -44,6 +44,15 @@ fn parts<'a>(text: Option<&'a str>, by: Option<&str>) -> Option<Vec<&'a str>> {
     })
 }
 
+/// An upper bound on the number of [`parts`].
+fn part_count(text: Option<&str>, by: Option<&str>) -> usize {
+    match (text, by) {
+        (None, _) | (_, Some("")) => 1,
+        (Some(text), None) => text.len(),
+        (Some(text), Some(by)) => text.matches(by).count() + 1,
+    }
+}
+
 fn datum_of(part: &str, null: Option<&str>) -> Datum {
     if Some(part) == null {
         Datum::Null
@@ -53,17 +62,19 @@ fn datum_of(part: &str, null: Option<&str>) -> Datum {
 }
 
 /// `string_to_array`
-pub fn to_array(text: Option<&str>, by: Option<&str>, null: Option<&str>) -> Datum {
-    match parts(text, by) {
+pub fn to_array(text: Option<&str>, by: Option<&str>, null: Option<&str>) -> SqlResult<Datum> {
+    let _room = size::admit_pieces(part_count(text, by))?;
+    Ok(match parts(text, by) {
         None => Datum::Null,
         Some(parts) => array::from_elements(oid::TEXT, parts.into_iter().map(|part| datum_of(part, null)).collect()),
-    }
+    })
 }
 
 /// `string_to_table`
 pub fn to_table(args: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
     let arg = |index: usize| argument::<Option<&str>>(args, index);
     let (text, by, null) = (arg(0)?, arg(1)?, arg(2)?);
+    let _room = size::admit_pieces(part_count(text, by))?;
     Ok(parts(text, by)
         .unwrap_or_default()
         .into_iter()
@@ -81,10 +92,12 @@ pub fn from_array(context: &mut CallContext<'_>, array: &Array, by: &str, null: 
             continue;
         }
         if !is_first {
+            size::reserve(&mut out, by.len())?;
             out.push_str(by);
         }
         is_first = false;
         if datum.is_null() {
+            size::reserve(&mut out, null.map_or(0, str::len))?;
             out.push_str(null.unwrap_or_default());
         } else {
             types::output(element, datum, context.session, &mut out)?;

@@ -1,5 +1,6 @@
 //! Functions of text and bytea.
 
+use super::convert;
 use super::{
     bytea, capitals, cast_of, char_to_text, character, character_count, concatenate, encode, fit, format, left, like,
     normal, overlay, pad, position, repeat, replace, right, split, substring, text_of, translate, trim,
@@ -19,8 +20,8 @@ use storage::{Array, Datum};
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(1258, "textcat", &[TEXT, TEXT], TEXT, |_, a| binary(concatenate, a)),
-    scalar(2003, "textanycat", &[TEXT, ANYNONARRAY], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &str, y: &Datum| Ok::<_, SqlError>(concatenate(x, &cast_of(c, 1, y)?)), c, a)).stable(),
-    scalar(2004, "anytextcat", &[ANYNONARRAY, TEXT], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &Datum, y: &str| Ok::<_, SqlError>(concatenate(&cast_of(c, 0, x)?, y)), c, a)).stable(),
+    scalar(2003, "textanycat", &[TEXT, ANYNONARRAY], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &str, y: &Datum| concatenate(x, &cast_of(c, 1, y)?), c, a)).stable(),
+    scalar(2004, "anytextcat", &[ANYNONARRAY, TEXT], TEXT, |c, a| binary_with(|c: &mut CallContext<'_>, x: &Datum, y: &str| concatenate(&cast_of(c, 0, x)?, y), c, a)).stable(),
     scalar(1257, "textlen", &[TEXT], INT4, |_, a| unary(character_count, a)),
     scalar(1317, "length", &[TEXT], INT4, |_, a| unary(character_count, a)),
     scalar(1369, "character_length", &[TEXT], INT4, |_, a| unary(character_count, a)),
@@ -78,7 +79,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(946, "text", &[CHAR], TEXT, |_, a| unary(|x: &str| char_to_text(x), a)),
     scalar(860, "bpchar", &[CHAR], BPCHAR, |_, a| unary(|x: &str| char_to_text(x), a)),
     // Quoting and putting together.
-    scalar(1282, "quote_ident", &[TEXT], TEXT, |_, a| unary(crate::types::quote_ident, a)),
+    scalar(1282, "quote_ident", &[TEXT], TEXT, |c, a| unary_with(|c: &mut CallContext<'_>, name: &str| crate::types::as_session_quotes(c.session, crate::types::quote_ident(name)), c, a)),
     scalar(1283, "quote_literal", &[TEXT], TEXT, |_, a| unary(format::quote_literal, a)),
     scalar(1285, "quote_literal", &[ANYELEMENT], TEXT, |c, a| unary_with(|c: &mut CallContext<'_>, x: &Datum| Ok::<_, SqlError>(format::quote_literal(&text_of(c, 0, x)?)), c, a)).stable(),
     scalar(1289, "quote_nullable", &[TEXT], TEXT, |_, a| unary(|x: Option<&str>| x.map_or_else(|| "NULL".to_owned(), format::quote_literal), a)).lenient(),
@@ -132,16 +133,16 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3420, "sha256", &[BYTEA], BYTEA, |_, a| unary(|x: &[u8]| Sha256::digest(x).to_vec(), a)),
     scalar(3421, "sha384", &[BYTEA], BYTEA, |_, a| unary(|x: &[u8]| Sha384::digest(x).to_vec(), a)),
     scalar(3422, "sha512", &[BYTEA], BYTEA, |_, a| unary(|x: &[u8]| Sha512::digest(x).to_vec(), a)),
-    scalar(1714, "convert_from", &[BYTEA, NAME], TEXT, |_, a| binary(encode::convert_from, a)).stable(),
-    scalar(1717, "convert_to", &[TEXT, NAME], BYTEA, |_, a| binary(encode::convert_to, a)).stable(),
-    scalar(1813, "convert", &[BYTEA, NAME, NAME], BYTEA, |_, a| ternary(encode::convert, a)).stable(),
-    scalar(1713, "length", &[BYTEA, NAME], INT4, |_, a| binary(|x: &[u8], encoding: &str| encode::convert_from(x, encoding).map(|text| character_count(&text)), a)).stable(),
+    scalar(1714, "convert_from", &[BYTEA, NAME], TEXT, |_, a| binary(convert::convert_from, a)).stable(),
+    scalar(1717, "convert_to", &[TEXT, NAME], BYTEA, |_, a| binary(convert::convert_to, a)).stable(),
+    scalar(1813, "convert", &[BYTEA, NAME, NAME], BYTEA, |_, a| ternary(convert::convert, a)).stable(),
+    scalar(1713, "length", &[BYTEA, NAME], INT4, |_, a| binary(convert::length, a)).stable(),
     scalar(6198, "unistr", &[TEXT], TEXT, |_, a| unary(encode::unescape_unicode, a)),
     scalar(1845, "to_ascii", &[TEXT], TEXT, |_, a| unary(encode::to_ascii, a)),
     scalar(4350, "normalize", &[TEXT, TEXT], TEXT, |_, a| binary(normal::normalize, a)).defaults(&["'NFC'"]),
     scalar(4351, "is_normalized", &[TEXT, TEXT], BOOL, |_, a| binary(normal::is_normalized, a)).defaults(&["'NFC'"]),
     // bytea.
-    scalar(2011, "byteacat", &[BYTEA, BYTEA], BYTEA, |_, a| binary(|x: &[u8], y: &[u8]| [x, y].concat(), a)),
+    scalar(2011, "byteacat", &[BYTEA, BYTEA], BYTEA, |_, a| binary(bytea::concatenate, a)),
     scalar(720, "octet_length", &[BYTEA], INT4, |_, a| unary(|x: &[u8]| x.len() as i32, a)),
     scalar(2010, "length", &[BYTEA], INT4, |_, a| unary(|x: &[u8]| x.len() as i32, a)),
     scalar(2012, "substring", &[BYTEA, INT4, INT4], BYTEA, |_, a| ternary(|x: &[u8], start: i32, count: i32| bytea::substring(x, start, Some(count)), a)),

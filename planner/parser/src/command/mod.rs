@@ -7,7 +7,6 @@
 mod copy;
 mod cursor;
 mod explain;
-mod maintenance;
 mod reader;
 mod set;
 mod transaction;
@@ -20,7 +19,6 @@ pub use copy::{CopyOption, CopySource, CopyStatement, CopyTarget, CopyValue};
 pub use cursor::{ALL, Declare, Direction};
 pub(crate) use explain::explain;
 pub use explain::{Explain, ExplainOption};
-pub use maintenance::Named;
 pub(crate) use reader::Reader;
 pub use set::{Scope, SetValue};
 pub use transaction::{IsolationLevel, Modes};
@@ -129,13 +127,8 @@ pub enum Command {
     Copy(Box<CopyStatement>),
     /// CHECKPOINT
     Checkpoint,
-    /// VACUUM, ANALYZE
-    Maintain {
-        /// Command tag.
-        tag: &'static str,
-        /// Tables; none is all.
-        tables: Vec<Named>,
-    },
+    /// SET TRANSACTION SNAPSHOT
+    SetSnapshot(String),
 }
 
 /// What DISCARD forgets.
@@ -179,8 +172,6 @@ pub(crate) fn starting_with(word: &str) -> Option<ReadCommand> {
         "notify" => notify,
         "copy" => copy::copy,
         "checkpoint" => |_| Ok(Command::Checkpoint),
-        "vacuum" => |reader| maintenance::maintain(reader, "VACUUM"),
-        "analyze" | "analyse" => |reader| maintenance::maintain(reader, "ANALYZE"),
         _ => return None,
     })
 }

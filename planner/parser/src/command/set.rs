@@ -43,8 +43,7 @@ pub(super) fn set(reader: &mut Reader<'_>) -> SqlResult<Command> {
     }
     if reader.take("transaction") {
         if reader.take("snapshot") {
-            reader.text()?;
-            return Ok(Command::TwoPhase("SET TRANSACTION SNAPSHOT"));
+            return reader.text().map(Command::SetSnapshot);
         }
         return transaction::modes(reader, true).map(Command::SetTransaction);
     }

@@ -4,7 +4,10 @@ use sqlparser::ast::{DataType, Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
 use super::reader::{Parse, Reader, set_once};
-use super::{ColumnDef, Generated, Parameter, PartitionBound, RoleSpec, SequenceOptions, TableConstraint, TableRef};
+use super::{
+    ColumnDef, Deferral, Generated, KeyUsingIndex, Parameter, PartitionBound, RoleSpec, SequenceOptions,
+    TableConstraint, TableRef,
+};
 
 /// ALTER TABLE, VIEW, MATERIALIZED VIEW or SEQUENCE with a list of actions.
 #[derive(Clone, Debug, PartialEq)]
@@ -66,6 +69,12 @@ pub enum AlterTableAction {
     AddConstraint {
         constraint: TableConstraint,
         not_valid: bool,
+    },
+    /// `ADD PRIMARY KEY USING INDEX` and `ADD UNIQUE USING INDEX`
+    AddKeyUsingIndex(KeyUsingIndex),
+    AlterConstraint {
+        name: Ident,
+        deferral: Deferral,
     },
     DropConstraint {
         name: Ident,
@@ -152,7 +161,6 @@ pub enum IdentityChange {
 
 /// The actions that Cambium lacks, by their first words; a longer phrase precedes its prefix.
 const UNSUPPORTED_ACTIONS: &[&str] = &[
-    "ALTER CONSTRAINT",
     "DEPENDS ON EXTENSION",
     "DISABLE ROW LEVEL SECURITY",
     "DISABLE RULE",
@@ -202,6 +210,11 @@ impl Reader<'_, '_> {
             self.add_action()?
         } else if self.eat("drop") {
             self.drop_action()?
+        } else if self.eat("alter constraint") {
+            Action::AlterConstraint {
+                name: self.ident()?,
+                deferral: self.deferral_of("FOREIGN KEY")?,
+            }
         } else if self.eat("alter") {
             self.skip("column");
             Action::AlterColumn {
@@ -230,6 +243,9 @@ impl Reader<'_, '_> {
     }
 
     fn add_action(&mut self) -> Parse<AlterTableAction> {
+        if self.is_at_key_using_index() {
+            return Ok(AlterTableAction::AddKeyUsingIndex(self.key_using_index()?));
+        }
         if self.is_at_table_constraint() {
             let (constraint, not_valid) = self.table_constraint()?;
             return Ok(AlterTableAction::AddConstraint { constraint, not_valid });

@@ -31,6 +31,7 @@ pub enum CommentTarget {
     Function(FunctionName),
     Schema(Ident),
     Database(Ident),
+    Role(Ident),
 }
 
 impl Reader<'_, '_> {
@@ -69,6 +70,8 @@ impl Reader<'_, '_> {
             CommentTarget::Schema(self.ident()?)
         } else if self.eat("database") {
             CommentTarget::Database(self.ident()?)
+        } else if self.eat("role") {
+            CommentTarget::Role(self.ident()?)
         } else {
             return self.unsupported_object("COMMENT ON");
         })

@@ -4,7 +4,7 @@ use sqlparser::ast::{Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
 use super::Parameter;
-use super::reader::{Parse, Reader, syntax_error, unsupported};
+use super::reader::{Parse, Reader, syntax_error};
 use crate::{SqlError, SqlState};
 
 /// A constraint over one or more columns of a table.
@@ -37,6 +37,19 @@ pub struct KeyConstraint {
     pub deferral: Deferral,
 }
 
+/// A primary key or a unique constraint that takes over an index.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeyUsingIndex {
+    /// The name after CONSTRAINT.
+    pub name: Option<Ident>,
+    /// PRIMARY KEY rather than UNIQUE.
+    pub is_primary: bool,
+    /// The index.
+    pub index: Ident,
+    /// When it is checked.
+    pub deferral: Deferral,
+}
+
 /// A check constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CheckConstraint {
@@ -63,6 +76,8 @@ pub struct ForeignKeyConstraint {
     pub match_full: bool,
     /// ON DELETE
     pub on_delete: ReferentialAction,
+    /// The columns listed after ON DELETE SET NULL or SET DEFAULT.
+    pub set_on_delete: Vec<Ident>,
     /// ON UPDATE
     pub on_update: ReferentialAction,
     /// When it is checked.
@@ -133,14 +148,42 @@ impl Reader<'_, '_> {
         is_exclusion || starts.iter().any(|word| self.is_at(word))
     }
 
+    pub(super) fn is_at_key_using_index(&self) -> bool {
+        let skipped = if self.is_at("constraint") { 2 } else { 0 };
+        self.is_ahead(skipped, "primary key using index") || self.is_ahead(skipped, "unique using index")
+    }
+
+    pub(super) fn key_using_index(&mut self) -> Parse<KeyUsingIndex> {
+        let name = self.clause("constraint", Self::ident)?;
+        let is_primary = self.expect_one(&[("primary key using index", true), ("unique using index", false)])?;
+        Ok(KeyUsingIndex {
+            name,
+            is_primary,
+            index: self.ident()?,
+            deferral: self.deferral_of(if is_primary { "PRIMARY KEY" } else { "UNIQUE" })?,
+        })
+    }
+
+    /// The attributes of a constraint of this kind, where only DEFERRABLE and INITIALLY are allowed.
+    pub(super) fn deferral_of(&mut self, kind: &str) -> Parse<Deferral> {
+        let attributes = self.attributes()?;
+        let attribute = match (attributes.not_valid, attributes.no_inherit) {
+            (true, _) => "NOT VALID",
+            (_, true) => "NO INHERIT",
+            (false, false) => return Ok(attributes.deferral),
+        };
+        let message = format!("{kind} constraints cannot be marked {attribute}");
+        Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into())
+    }
+
     /// Returns the constraint, and whether it is marked NOT VALID.
     pub(super) fn table_constraint(&mut self) -> Parse<(TableConstraint, bool)> {
+        if self.is_at_key_using_index() {
+            let message = "cannot use an existing index in CREATE TABLE";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
+        }
         let name = self.clause("constraint", Self::ident)?;
-        self.refuse(&[
-            ("exclude", "an exclusion constraint"),
-            ("primary key using index", "PRIMARY KEY USING INDEX"),
-            ("unique using index", "UNIQUE USING INDEX"),
-        ])?;
+        self.refuse(&[("exclude", "an exclusion constraint")])?;
         let constraint = if self.eat("primary key") {
             TableConstraint::PrimaryKey(self.key(name, None)?)
         } else if self.eat("unique") {
@@ -211,11 +254,22 @@ impl Reader<'_, '_> {
         self.refuse(&[("match partial", "MATCH PARTIAL")])?;
         let match_full = self.choose(&[("match full", true), ("match simple", false)]) == Some(true);
         let (mut on_delete, mut on_update) = (ReferentialAction::NoAction, ReferentialAction::NoAction);
+        let mut set_on_delete = Vec::new();
         loop {
             if self.eat("on delete") {
-                on_delete = self.referential_action()?;
+                (on_delete, set_on_delete) = self.referential_action()?;
             } else if self.eat("on update") {
-                on_update = self.referential_action()?;
+                let (action, columns) = self.referential_action()?;
+                if !columns.is_empty() {
+                    let word = if action == ReferentialAction::SetNull {
+                        "NULL"
+                    } else {
+                        "DEFAULT"
+                    };
+                    let message = format!("a column list with SET {word} is only supported for ON DELETE actions");
+                    return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
+                }
+                on_update = action;
             } else {
                 break;
             }
@@ -227,12 +281,14 @@ impl Reader<'_, '_> {
             referenced,
             match_full,
             on_delete,
+            set_on_delete,
             on_update,
             deferral: Deferral::Never,
         })
     }
 
-    fn referential_action(&mut self) -> Parse<ReferentialAction> {
+    /// An action, and the columns that it lists.
+    fn referential_action(&mut self) -> Parse<(ReferentialAction, Vec<Ident>)> {
         let action = self.expect_one(&[
             ("no action", ReferentialAction::NoAction),
             ("restrict", ReferentialAction::Restrict),
@@ -240,9 +296,13 @@ impl Reader<'_, '_> {
             ("set null", ReferentialAction::SetNull),
             ("set default", ReferentialAction::SetDefault),
         ])?;
-        match self.peek(0) {
-            Token::LParen => unsupported("a column list after SET NULL or SET DEFAULT"),
-            _ => Ok(action),
+        match action {
+            ReferentialAction::SetNull | ReferentialAction::SetDefault => {
+                Ok((action, self.optional_list(Self::ident)?))
+            }
+            ReferentialAction::NoAction | ReferentialAction::Restrict | ReferentialAction::Cascade => {
+                Ok((action, Vec::new()))
+            }
         }
     }
 

@@ -69,6 +69,8 @@ pub(crate) fn parse(parser: &mut Parser<'_>, dialect: &CambiumDialect) -> Parse<
         Ddl::ReassignOwned(reader.reassign_owned()?)
     } else if reader.eat("refresh materialized view") {
         Ddl::Refresh(reader.refresh()?)
+    } else if reader.is_at("vacuum") || reader.is_at("analyze") || reader.is_at("analyse") {
+        Ddl::Maintain(reader.maintain()?)
     } else if reader.eat("truncate") {
         Ddl::Truncate(reader.truncate()?)
     } else {
@@ -133,7 +135,7 @@ impl Reader<'_, '_> {
         } else if self.eat("sequence") {
             self.alter_sequence()?
         } else if self.eat("index") {
-            Ddl::RenameIndex(self.alter_index()?)
+            Ddl::AlterIndex(self.alter_index()?)
         } else if self.eat("function") {
             Ddl::AlterFunction(self.alter_function()?)
         } else if let Some(is_domain) = self.choose(&[("type", false), ("domain", true)]) {

@@ -260,13 +260,29 @@ impl Reader<'_, '_> {
                     Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message).into())
                 }
             }
-        } else if self.eat("cost") || self.eat("rows") {
-            // Estimates for PostgreSQL's planner, which its tools always write.
-            self.number().map(drop)
+        } else if self.eat("cost") {
+            self.estimate("COST")
+        } else if self.eat("rows") {
+            self.estimate("ROWS")?;
+            match create.result {
+                Some(FunctionResult::SetOf(_) | FunctionResult::Table(_)) => Ok(()),
+                Some(FunctionResult::Value(_)) | None => {
+                    let message = "ROWS is not applicable when function does not return a set";
+                    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).into())
+                }
+            }
         } else if DEFAULT_OPTIONS.iter().any(|option| self.eat(option)) {
             Ok(())
         } else {
             self.unexpected()
+        }
+    }
+
+    /// The number after COST or ROWS: a hint for PostgreSQL's planner, which is validated and not stored.
+    fn estimate(&mut self, clause: &str) -> Parse<()> {
+        match self.number()?.parse::<f64>() {
+            Ok(number) if number > 0.0 => Ok(()),
+            _ => Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("{clause} must be positive")).into()),
         }
     }
 

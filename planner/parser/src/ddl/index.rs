@@ -3,8 +3,8 @@
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
-use super::Parameter;
 use super::reader::{Parse, Reader, unsupported};
+use super::{Parameter, TableRef};
 
 /// CREATE INDEX
 #[derive(Clone, Debug, PartialEq)]
@@ -13,6 +13,8 @@ pub struct CreateIndex {
     pub name: Option<Ident>,
     /// The indexed table.
     pub table: ObjectName,
+    /// ONLY: the partitions get no index.
+    pub only: bool,
     /// UNIQUE
     pub unique: bool,
     /// CONCURRENTLY
@@ -46,15 +48,24 @@ pub struct IndexElement {
     pub nulls_first: bool,
 }
 
-/// `ALTER INDEX … RENAME TO …`
+/// ALTER INDEX
 #[derive(Clone, Debug, PartialEq)]
-pub struct RenameIndex {
+pub struct AlterIndex {
     /// The index.
     pub name: ObjectName,
     /// IF EXISTS
     pub if_exists: bool,
-    /// Its new name.
-    pub new_name: Ident,
+    /// What is done.
+    pub change: IndexChange,
+}
+
+/// The action of ALTER INDEX.
+#[derive(Clone, Debug, PartialEq)]
+pub enum IndexChange {
+    /// RENAME TO
+    Rename(Ident),
+    /// ATTACH PARTITION, which names an index of a partition.
+    Attach(ObjectName),
 }
 
 /// DROP INDEX
@@ -78,8 +89,7 @@ impl Reader<'_, '_> {
         let if_not_exists = self.eat("if not exists");
         let name = (!self.is_at("on")).then(|| self.ident()).transpose()?;
         self.expect("on")?;
-        self.refuse(&[("only", "CREATE INDEX ON ONLY")])?;
-        let table = self.table_ref()?.name;
+        let TableRef { name: table, only } = self.table_ref()?;
         let method = self.clause("using", Self::ident)?;
         let elements = self.parenthesized_list(Self::index_element)?;
         let include = self.list_clause("include", Self::ident)?;
@@ -89,6 +99,7 @@ impl Reader<'_, '_> {
         Ok(CreateIndex {
             name,
             table,
+            only,
             unique,
             concurrently,
             if_not_exists,
@@ -130,17 +141,21 @@ impl Reader<'_, '_> {
         }
     }
 
-    pub(super) fn alter_index(&mut self) -> Parse<RenameIndex> {
+    pub(super) fn alter_index(&mut self) -> Parse<AlterIndex> {
         let if_exists = self.eat("if exists");
         let name = self.name()?;
-        match self.clause("rename to", Self::ident)? {
-            Some(new_name) => Ok(RenameIndex {
-                name,
-                if_exists,
-                new_name,
-            }),
-            None => unsupported("ALTER INDEX other than RENAME TO"),
-        }
+        let change = if self.eat("rename to") {
+            IndexChange::Rename(self.ident()?)
+        } else if self.eat("attach partition") {
+            IndexChange::Attach(self.name()?)
+        } else {
+            return unsupported("ALTER INDEX other than RENAME TO and ATTACH PARTITION");
+        };
+        Ok(AlterIndex {
+            name,
+            if_exists,
+            change,
+        })
     }
 
     pub(super) fn drop_index(&mut self) -> Parse<DropIndex> {

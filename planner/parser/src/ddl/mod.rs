@@ -26,6 +26,7 @@ mod drop;
 mod function;
 mod index;
 mod lock;
+mod maintenance;
 mod parameter;
 mod partition;
 mod privilege;
@@ -43,7 +44,7 @@ pub use alter_table::{AlterTable, AlterTableAction, ColumnChange, HierarchyChang
 pub use column::{ColumnDef, ColumnOption, Generated};
 pub use comment::{Comment, CommentTarget};
 pub use constraint::{
-    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, ReferentialAction, TableConstraint,
+    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, KeyUsingIndex, ReferentialAction, TableConstraint,
 };
 pub use database::{AlterDatabase, CreateDatabase, DatabaseChange, DatabaseOption, DropDatabase};
 pub(crate) use dispatch::parse;
@@ -52,8 +53,9 @@ pub use function::{
     AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
     FunctionName, FunctionResult, Parallel, Volatility,
 };
-pub use index::{CreateIndex, DropIndex, IndexElement, RenameIndex};
+pub use index::{AlterIndex, CreateIndex, DropIndex, IndexChange, IndexElement};
 pub use lock::{Lock, LockMode, TableRef, Truncate};
+pub use maintenance::{Maintain, MaintainedTable};
 pub use parameter::Parameter;
 pub use partition::{PartitionBound, PartitionBy, PartitionOf, RangeValue};
 pub use privilege::{DefaultClass, DefaultPrivileges, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList};
@@ -106,9 +108,10 @@ pub enum Ddl {
     Grant(Grant),
     GrantRole(GrantRole),
     Lock(Lock),
+    Maintain(Maintain),
     ReassignOwned(ReassignOwned),
     Refresh(Refresh),
-    RenameIndex(RenameIndex),
+    AlterIndex(AlterIndex),
     Truncate(Truncate),
 }
 
@@ -150,9 +153,11 @@ impl Ddl {
             Ddl::GrantRole(grant) if grant.action.is_grant() => "GRANT ROLE",
             Ddl::GrantRole(_) => "REVOKE ROLE",
             Ddl::Lock(_) => "LOCK TABLE",
+            Ddl::Maintain(maintain) if maintain.is_vacuum => "VACUUM",
+            Ddl::Maintain(_) => "ANALYZE",
             Ddl::ReassignOwned(_) => "REASSIGN OWNED",
             Ddl::Refresh(_) => "REFRESH MATERIALIZED VIEW",
-            Ddl::RenameIndex(_) => "ALTER INDEX",
+            Ddl::AlterIndex(_) => "ALTER INDEX",
             Ddl::Truncate(_) => "TRUNCATE TABLE",
         }
     }
@@ -161,6 +166,7 @@ impl Ddl {
     pub fn forbidden_in_block(&self) -> Option<&'static str> {
         match self {
             Ddl::CreateDatabase(_) | Ddl::DropDatabase(_) => Some(self.tag()),
+            Ddl::Maintain(maintain) if maintain.is_vacuum => Some("VACUUM"),
             Ddl::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             Ddl::DropIndex(drop) if drop.concurrently => Some("DROP INDEX CONCURRENTLY"),
             _ => None,

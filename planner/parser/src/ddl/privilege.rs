@@ -31,6 +31,8 @@ pub struct GrantRole {
     pub roles: Vec<Ident>,
     /// The roles after TO or FROM.
     pub members: Vec<RoleSpec>,
+    /// GRANTED BY
+    pub grantor: Option<RoleSpec>,
 }
 
 /// ALTER DEFAULT PRIVILEGES
@@ -120,12 +122,19 @@ impl Reader<'_, '_> {
                 return self.unexpected();
             };
             let members = self.grantees(&mut action)?;
+            let grantor = self.clause("granted by", Self::role_spec)?;
             // A membership has no dependents in PostgreSQL 15 either.
             self.cascade();
-            return Ok(Ddl::GrantRole(GrantRole { action, roles, members }));
+            return Ok(Ddl::GrantRole(GrantRole {
+                action,
+                roles,
+                members,
+                grantor,
+            }));
         }
         let target = self.grant_target()?;
         let grantees = self.grantees(&mut action)?;
+        self.refuse(&[("granted by", "GRANTED BY for a privilege")])?;
         Ok(Ddl::Grant(Grant {
             action,
             privileges,
@@ -225,7 +234,6 @@ impl Reader<'_, '_> {
         if let GrantAction::Grant { with_option } = action {
             *with_option = self.eat("with grant option") || self.eat("with admin option");
         }
-        self.refuse(&[("granted by", "GRANTED BY")])?;
         Ok(grantees)
     }
 }

@@ -39,6 +39,14 @@ pub struct RoleOptions {
     pub create_database: Option<bool>,
     /// CREATEROLE
     pub create_role: Option<bool>,
+    /// INHERIT
+    pub inherit: Option<bool>,
+    /// BYPASSRLS
+    pub bypass_rls: Option<bool>,
+    /// CONNECTION LIMIT; -1 is none.
+    pub connection_limit: Option<i32>,
+    /// VALID UNTIL
+    pub valid_until: Option<String>,
     /// PASSWORD; `Some(None)` is PASSWORD NULL.
     pub password: Option<Option<String>>,
 }
@@ -104,20 +112,7 @@ pub struct ReassignOwned {
 }
 
 /// Options that nothing enforces.
-const UNSUPPORTED_OPTIONS: &[&str] = &[
-    "ADMIN",
-    "BYPASSRLS",
-    "CONNECTION LIMIT",
-    "NOINHERIT",
-    "REPLICATION",
-    "ROLE",
-    "SYSID",
-    "USER",
-    "VALID UNTIL",
-];
-
-/// Options that state what holds for every role.
-const DEFAULT_OPTIONS: [&str; 3] = ["inherit", "nobypassrls", "noreplication"];
+const UNSUPPORTED_OPTIONS: &[&str] = &["ADMIN", "REPLICATION", "ROLE", "SYSID", "USER"];
 
 impl Reader<'_, '_> {
     pub(super) fn role_spec(&mut self) -> Parse<RoleSpec> {
@@ -155,6 +150,8 @@ impl Reader<'_, '_> {
             ("login", "nologin", &mut options.login),
             ("createdb", "nocreatedb", &mut options.create_database),
             ("createrole", "nocreaterole", &mut options.create_role),
+            ("inherit", "noinherit", &mut options.inherit),
+            ("bypassrls", "nobypassrls", &mut options.bypass_rls),
         ] {
             if let Some(value) = self.choose(&[(on, true), (off, false)]) {
                 return set_once(slot, value, at);
@@ -164,7 +161,14 @@ impl Reader<'_, '_> {
             let password = (!self.eat("null")).then(|| self.string()).transpose()?;
             return set_once(&mut options.password, password, at);
         }
-        if DEFAULT_OPTIONS.iter().any(|option| self.eat(option)) {
+        if self.eat("connection limit") {
+            return set_once(&mut options.connection_limit, self.integer()?, at);
+        }
+        if self.eat("valid until") {
+            return set_once(&mut options.valid_until, self.string()?, at);
+        }
+        // That holds for every role.
+        if self.eat("noreplication") {
             return Ok(());
         }
         match UNSUPPORTED_OPTIONS.iter().find(|option| self.is_at(option)) {

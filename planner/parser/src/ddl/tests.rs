@@ -60,14 +60,17 @@ fn each_statement_has_its_own_tag() {
 fn missing_features_are_named() {
     for (text, feature) in [
         ("ALTER GROUP g ADD USER u", "ALTER GROUP"),
-        ("ALTER ROLE r VALID UNTIL 'infinity'", "role option VALID UNTIL"),
+        ("ALTER ROLE r REPLICATION", "role option REPLICATION"),
         ("ALTER SYSTEM SET work_mem = '1MB'", "ALTER SYSTEM"),
         ("COMMENT ON TRIGGER g ON t IS 'x'", "COMMENT ON TRIGGER"),
         (
             "CREATE FUNCTION f() RETURNS int SECURITY DEFINER RETURN 1",
             "SECURITY DEFINER",
         ),
-        ("CREATE INDEX ON ONLY t (a)", "CREATE INDEX ON ONLY"),
+        (
+            "ALTER INDEX i SET TABLESPACE s",
+            "ALTER INDEX other than RENAME TO and ATTACH PARTITION",
+        ),
         ("CREATE OR REPLACE RULE r AS ON INSERT TO t DO NOTHING", "CREATE RULE"),
         ("CREATE TABLE t (a int, EXCLUDE (a WITH =))", "an exclusion constraint"),
         ("CREATE TABLE t OF u", "a typed table (CREATE TABLE OF)"),

@@ -5,6 +5,7 @@
 //! newline; `E''`, `U&''`, `$tag$`; folding of unquoted names to lower case and their truncation to 63 bytes. Names arrive
 //! folded, so later stages compare them as they are.
 
+mod fingerprint;
 mod quoted;
 
 use std::ops::Range;
@@ -14,6 +15,8 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 use crate::marker;
 use crate::{SqlError, SqlResult, SqlState};
+
+pub use fingerprint::Fingerprint;
 
 /// Longest name in bytes (`NAMEDATALEN - 1`).
 pub const NAME_BYTES_MAX: usize = 63;
@@ -73,15 +76,7 @@ pub(crate) fn tokenize_input(sql: &str) -> SqlResult<Vec<Lexeme>> {
 
 /// The tokens of a text up to the first one that is none, and what is wrong with that.
 pub(super) fn read(sql: &str, origin: Origin) -> (Vec<Lexeme>, Option<SqlError>) {
-    let mut lexer = Lexer {
-        sql,
-        origin,
-        bytes: sql.as_bytes(),
-        at: 0,
-        line: 1,
-        counted: 0,
-        column: 1,
-    };
+    let mut lexer = Lexer::new(sql, origin);
     if let Some(at) = sql.find('\0') {
         return (Vec::new(), Some(lexer.nul_byte(at)));
     }
@@ -151,7 +146,19 @@ struct Lexer<'a> {
     column: u64,
 }
 
-impl Lexer<'_> {
+impl<'a> Lexer<'a> {
+    fn new(sql: &'a str, origin: Origin) -> Self {
+        Lexer {
+            sql,
+            origin,
+            bytes: sql.as_bytes(),
+            at: 0,
+            line: 1,
+            counted: 0,
+            column: 1,
+        }
+    }
+
     /// The next token, if there is one.
     fn lexeme(&mut self) -> SqlResult<Option<Lexeme>> {
         self.skip_space()?;
@@ -257,7 +264,7 @@ impl Lexer<'_> {
             b'n' | b'N' if self.peek(1) == b'\'' => {
                 let start = self.at;
                 self.at += 1;
-                Ok(Token::SingleQuotedString(self.quoted_string(start)?))
+                Ok(Token::NationalStringLiteral(self.quoted_string(start)?))
             }
             b'b' | b'B' if self.peek(1) == b'\'' => {
                 let start = self.at;

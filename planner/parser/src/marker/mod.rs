@@ -10,6 +10,9 @@
 //! | `a BETWEEN SYMMETRIC b AND c` | call `BetweenSymmetric(a, b, c)` |
 //! | `f(VARIADIC a)` | argument `Variadic(a)` |
 //! | `(row).*` | field `Star` |
+//! | `SELECT` without columns or FROM | entry `NoColumns` |
+//! | `GROUP BY DISTINCT a` | `GROUP BY DistinctSets, a` |
+//! | `f(a)` once it is stored | call `Routine.f(a)` |
 //! | `FROM ONLY t` | table `Only.t` |
 //! | `ROWS FROM (f(), g())` | table function `RowsFrom(f(), g())` |
 //! | `f() AS (a int)` | alias `NoAlias (a int)` |
@@ -62,6 +65,12 @@ pub enum Marker {
     Variadic,
     /// The star in `(row).*`.
     Star,
+    /// The empty select list of a query without FROM.
+    NoColumns,
+    /// DISTINCT after GROUP BY.
+    DistinctSets,
+    /// In the place of a schema: the OID of the function that a stored call means.
+    Routine(u32),
     /// ONLY before a table.
     Only,
     /// ROWS FROM
@@ -143,6 +152,11 @@ impl Marker {
     /// Whether an identifier is this marker.
     pub fn is(&self, ident: &Ident) -> bool {
         Marker::of(ident).as_ref() == Some(self)
+    }
+
+    /// Whether an expression is just this marker.
+    pub fn is_expr(&self, expr: &Expr) -> bool {
+        matches!(expr, Expr::Identifier(ident) if self.is(ident))
     }
 
     /// The marker as an identifier.

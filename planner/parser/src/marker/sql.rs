@@ -29,6 +29,7 @@ pub fn to_sql(tree: &impl Display) -> String {
                 let _ = editor.replace_marker(at, marker);
             }
             (Token::Word(word), None) if word.quote_style == Some('`') => editor.replace(at, quote_ident(&word.value)),
+            _ if lexeme.word() == Some("sets") => editor.unwrap_nested_sets(at + 1),
             _ => {}
         }
     }
@@ -97,8 +98,11 @@ impl Editor<'_> {
             Marker::Variadic => self.call(at, &["VARIADIC ", ""])?,
             Marker::Star => self.replace(at, "*"),
             Marker::Only => self.replace_all(at, at + 1, "ONLY "),
+            // Only the catalog knows its schema.
+            Marker::Routine(_) => self.replace_all(at, at + 1, ""),
             Marker::RowsFrom => self.replace(at, "ROWS FROM"),
-            Marker::NoAlias => self.replace(at, ""),
+            Marker::NoAlias | Marker::NoColumns => self.replace(at, ""),
+            Marker::DistinctSets => self.replace_all(at, at + 1, "DISTINCT"),
             Marker::UsingAlias => {
                 let alias = self.name(at + 2).filter(|_| at + 3 < self.lexemes.len())?;
                 self.replace_all(at.checked_sub(1)?, at + 3, format!(") AS {alias}"));
@@ -119,6 +123,28 @@ impl Editor<'_> {
             | Marker::OverridingUser => return None,
         }
         Some(())
+    }
+
+    /// Removes the parentheses that sqlparser prints around ROLLUP and CUBE in the list of GROUPING SETS.
+    fn unwrap_nested_sets(&mut self, open: usize) {
+        let is_open = |at: usize| {
+            self.lexemes
+                .get(at)
+                .is_some_and(|next| next.token.token == Token::LParen)
+        };
+        let ends = self.item_ends(open).filter(|_| is_open(open)).unwrap_or_default();
+        let starts = std::iter::once(open).chain(ends.clone());
+        let is_nested = |(start, end): &(usize, usize)| {
+            is_open(start + 1)
+                && is_open(start + 3)
+                && matches!(self.lexemes[start + 2].word(), Some("rollup" | "cube"))
+                && self.item_ends(start + 3).and_then(|mut ends| ends.pop()) == Some(end - 2)
+        };
+        let nested: Vec<_> = starts.zip(ends).filter(is_nested).collect();
+        for (start, end) in nested {
+            self.replace(start + 1, "");
+            self.replace(end - 1, "");
+        }
     }
 
     /// Puts `words` before, between and after the operands of a call.

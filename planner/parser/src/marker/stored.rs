@@ -20,6 +20,8 @@ const LABELS: &[(&str, Marker)] = &[
     ("not between symmetric", Marker::BetweenSymmetric { is_negated: true }),
     ("variadic", Marker::Variadic),
     ("star", Marker::Star),
+    ("no columns", Marker::NoColumns),
+    ("distinct sets", Marker::DistinctSets),
     ("only", Marker::Only),
     ("rows from", Marker::RowsFrom),
     ("no alias", Marker::NoAlias),
@@ -52,6 +54,7 @@ const EXCLUSIONS: &[(&str, Exclusion)] = &[
 pub(super) fn text(marker: &Marker) -> String {
     let label = match marker {
         Marker::Prefix(operator) => format!("prefix {operator}"),
+        Marker::Routine(id) => format!("function {id}"),
         Marker::Quantified { operator, is_all } => format!("{} {operator}", if *is_all { "all" } else { "any" }),
         Marker::Exclude { rows, base } => {
             let base = base.as_deref().unwrap_or_default();
@@ -72,6 +75,7 @@ fn from_name(name: &str) -> Option<Marker> {
     let label = name.strip_prefix(LEAD)?;
     match label.split_once(' ') {
         Some(("prefix", operator)) => Some(Marker::Prefix(operator.to_owned())),
+        Some(("function", id)) => id.parse().ok().map(Marker::Routine),
         Some((word @ ("any" | "all"), operator)) => Some(Marker::Quantified {
             operator: operator.to_owned(),
             is_all: word == "all",
@@ -131,10 +135,12 @@ fn can_stand(marker: &Marker, before: &[Lexeme], next: Option<&Lexeme>) -> bool 
         | Marker::SearchDepth
         | Marker::SearchBreadth
         | Marker::Cycle => !is_qualified && next == Some(&Token::LParen),
-        Marker::Only | Marker::UsingAlias => !is_qualified && next == Some(&Token::Period),
+        Marker::Only | Marker::UsingAlias | Marker::Routine(_) => !is_qualified && next == Some(&Token::Period),
         Marker::Star => is_qualified && matches!(back(2), Some(Token::RParen | Token::RBracket)),
         Marker::Exclude { .. } => back(1) == Some(&Token::LParen) && matches!(next, Some(Token::Word(_))),
         Marker::Lock(_) => follows_of(before),
+        Marker::NoColumns => matches!(before.last().and_then(Lexeme::word), Some("select" | "all")),
+        Marker::DistinctSets => before.last().and_then(Lexeme::word) == Some("by") && next == Some(&Token::Comma),
         // No stored text modifies data.
         Marker::Subscript
         | Marker::Slice

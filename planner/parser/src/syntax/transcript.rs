@@ -19,6 +19,7 @@ impl Transcript {
         for (index, lexeme) in (first..).zip(lexemes) {
             self.starts.push((self.text.len(), index));
             match &lexeme.token.token {
+                Token::Word(word) if is_granularity_row(lexemes, index - first) => self.push_quoted(&word.value),
                 Token::Word(word) if word.quote_style.is_none() && keywords::find(&word.value).is_some() => {
                     self.text.push_str(&word.value);
                 }
@@ -26,6 +27,7 @@ impl Transcript {
                 // No rule looks into these.
                 Token::SingleQuotedString(_) | Token::DollarQuotedString(_) => self.text.push_str("''"),
                 Token::SingleQuotedByteStringLiteral(_) | Token::HexStringLiteral(_) => self.text.push_str("b''"),
+                Token::NationalStringLiteral(_) => self.text.push_str("nchar ''"),
                 Token::Placeholder(_) => self.text.push_str("$1"),
                 _ => self.text.push_str(&source[lexeme.bytes()]),
             }
@@ -54,4 +56,17 @@ impl Transcript {
         let count = self.starts.partition_point(|(start, _)| *start <= byte);
         self.starts[..count].last().map(|(_, index)| *index)
     }
+}
+
+/// Whether the token at `at` ends `lock_granularity = row`. PostgreSQL's grammar takes that keyword as an option's value only
+/// in quotes.
+fn is_granularity_row(lexemes: &[Lexeme], at: usize) -> bool {
+    let is_constructor = || {
+        lexemes
+            .get(at + 1)
+            .is_some_and(|next| next.token.token == Token::LParen)
+    };
+    matches!(&lexemes[..=at], [.., name, equals, value]
+        if value.word() == Some("row") && equals.token.token == Token::Eq && name.word() == Some("lock_granularity"))
+        && !is_constructor()
 }

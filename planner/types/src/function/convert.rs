@@ -3,25 +3,9 @@
 use storage::Datum;
 
 use super::Body;
-use super::{CallContext, CallTypes, Function, cast, equality};
+use super::{CallContext, CallTypes, cast};
 use crate::SessionFacts;
 use crate::{SqlResult, Type};
-
-/// The equality of two column types: that of the type both implicitly become.
-pub fn equality_between(left: Type, right: Type) -> Option<&'static Function> {
-    if left.oid == right.oid {
-        return equality(left.oid);
-    }
-    let becomes =
-        |from: Type, to: Type| cast(from.oid, to.oid).is_some_and(|cast| cast.context == super::CastContext::Implicit);
-    if becomes(left, right) {
-        equality(right.oid)
-    } else if becomes(right, left) {
-        equality(left.oid)
-    } else {
-        None
-    }
-}
 
 /// Converts a value by the cast between two types, or through its text.
 ///

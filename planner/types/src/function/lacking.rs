@@ -49,6 +49,56 @@ pub const LACKING: [(&str, &str, &str); 8] = [
     ),
 ];
 
+/// The OID, the array type's OID and the printed name of the types that are lacking.
+const TYPES: &[(u32, u32, &str)] = &[
+    (142, 143, "xml"),
+    (600, 1017, "point"),
+    (601, 1018, "lseg"),
+    (602, 1019, "path"),
+    (603, 1020, "box"),
+    (604, 1027, "polygon"),
+    (628, 629, "line"),
+    (650, 651, "cidr"),
+    (718, 719, "circle"),
+    (774, 775, "macaddr8"),
+    (790, 791, "money"),
+    (829, 1040, "macaddr"),
+    (869, 1041, "inet"),
+    (1560, 1561, "bit"),
+    (1562, 1563, "bit varying"),
+    (2970, 2949, "txid_snapshot"),
+    (3614, 3643, "tsvector"),
+    (3615, 3645, "tsquery"),
+    (3904, 3905, "int4range"),
+    (3906, 3907, "numrange"),
+    (3908, 3909, "tsrange"),
+    (3910, 3911, "tstzrange"),
+    (3912, 3913, "daterange"),
+    (3926, 3927, "int8range"),
+    (4451, 6150, "int4multirange"),
+    (4532, 6151, "nummultirange"),
+    (4533, 6152, "tsmultirange"),
+    (4534, 6153, "tstzmultirange"),
+    (4535, 6155, "datemultirange"),
+    (4536, 6157, "int8multirange"),
+    (5038, 5039, "pg_snapshot"),
+];
+
+/// The OIDs of a lacking type and of the array over it.
+pub fn type_oids(name: &str) -> Option<(u32, u32)> {
+    let name = if name == "varbit" { "bit varying" } else { name };
+    let found = TYPES.iter().find(|(_, _, known)| *known == name);
+    found.map(|(type_oid, array, _)| (*type_oid, *array))
+}
+
+/// The name of a lacking type, or of the array over one.
+pub fn type_name(type_oid: u32) -> Option<String> {
+    let (_, array, name) = TYPES
+        .iter()
+        .find(|(plain, array, _)| [*plain, *array].contains(&type_oid))?;
+    Some(format!("{name}{}", if *array == type_oid { "[]" } else { "" }))
+}
+
 fn among(names: &str, name: &str) -> bool {
     names.split_ascii_whitespace().any(|known| known == name)
 }

@@ -12,11 +12,11 @@ mod operator;
 mod registry;
 
 pub use casts::{Cast, CastContext, CastMethod};
-pub use convert::{convert, equality_between};
+pub use convert::convert;
 pub use define::domain_check;
 pub use definition::*;
 pub use operator::Operator;
 pub use registry::{
-    Builtins, all, all_casts, all_operators, by_name, by_oid, canonical_jsonpath, cast, equality, install,
-    io_function_name, io_function_oid, is_portable, less, operator_by_oid, operators, prefix_operators,
+    Builtins, all, all_casts, all_operators, by_name, by_oid, canonical_jsonpath, cast, equality, install, is_portable,
+    less, operator_by_oid, operators, prefix_operators,
 };

@@ -195,7 +195,7 @@ fn order_type(type_oid: u32) -> u32 {
         | oid::REGNAMESPACE
         | oid::REGROLE
         | oid::REGCOLLATION => oid::OID,
-        oid::UNKNOWN | oid::CSTRING => oid::TEXT,
+        oid::UNKNOWN | oid::CSTRING | oid::PG_NODE_TREE => oid::TEXT,
         oid::INT2VECTOR => oid::ANYARRAY,
         // A table's row type orders as an anonymous record.
         other if crate::is_row(other) => oid::RECORD,
@@ -220,25 +220,4 @@ pub fn equality(type_oid: u32) -> Option<&'static Function> {
 /// Less-than of a type's default btree order. `None` for types without one.
 pub fn less(type_oid: u32) -> Option<&'static Function> {
     registry().orders.get(&order_type(type_oid)).map(|(_, less)| *less)
-}
-
-/// Text and binary functions of array types: arrays are read and written by the types' own code, but tools compare
-/// `pg_type.typinput` with `array_in`.
-const ARRAY_IO: [(&str, u32); 4] = [
-    ("array_in", 750),
-    ("array_out", 751),
-    ("array_recv", 2400),
-    ("array_send", 2401),
-];
-
-/// Number of a type's input or output function that is no function of the registry.
-pub fn io_function_oid(name: &str) -> Option<u32> {
-    let found = ARRAY_IO.iter().find(|(candidate, _)| *candidate == name);
-    found.map(|(_, oid)| *oid)
-}
-
-/// Name of a function that [`io_function_oid`] numbers.
-pub fn io_function_name(oid: u32) -> Option<&'static str> {
-    let found = ARRAY_IO.iter().find(|(_, candidate)| *candidate == oid);
-    found.map(|(name, _)| *name)
 }

@@ -6,6 +6,10 @@ use super::view::{
 };
 use super::{BYTES_MAX, JsonError, Jsonb};
 use crate::Numeric;
+use crate::memory::heap::{self, Admission};
+
+/// Smaller documents are built without asking the memory budget.
+pub(super) const ADMITTED_BYTES_MIN: usize = 1 << 20;
 
 /// Writes a document front to back: containers are begun and ended, keys come before their values.
 ///
@@ -45,6 +49,16 @@ impl JsonBuilder {
         Self {
             out: Vec::with_capacity(bytes),
             ..Self::default()
+        }
+    }
+
+    /// Sets room aside for building so many bytes of values, of which `count` may be in open containers at once.
+    pub(super) fn admit(bytes: usize, count: usize) -> Result<Admission, JsonError> {
+        // A vector that doubles takes three times its content while it moves.
+        let bytes = 3 * (bytes + count * size_of::<Child>());
+        match bytes < ADMITTED_BYTES_MIN {
+            true => Ok(Admission::default()),
+            false => heap::admit(bytes).ok_or_else(|| JsonError::memory(bytes)),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Changes at a path: jsonb_set, jsonb_insert, subscript assignment and `#-` are one walk with different endings.
 
 use super::view::parse_index;
-use super::{JsonBuilder, JsonError, JsonKind, JsonRef, Jsonb};
+use super::{BYTES_MAX, JsonBuilder, JsonError, JsonKind, JsonRef, Jsonb};
 
 /// What happens at the end of the path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,6 +148,15 @@ pub(super) fn apply<S: AsRef<str>>(
     let Some(levels) = walk(root, path, mode)? else {
         return Ok(document.clone());
     };
+    let gaps = if mode == SetMode::Assign {
+        gap_count(&levels, path)
+    } else {
+        0
+    };
+    if gaps > BYTES_MAX / NULL_ELEMENT_BYTES {
+        return Err(JsonError::size().into());
+    }
+    let _room = JsonBuilder::admit(gaps * NULL_ELEMENT_BYTES, gaps)?;
     let mut builder = JsonBuilder::with_capacity(document.size() + value.map_or(0, Jsonb::size) + 16);
     let last = levels.len() - 1;
     for (index, level) in levels.iter().enumerate() {
@@ -166,6 +175,23 @@ pub(super) fn apply<S: AsRef<str>>(
         close_after(&mut builder, level);
     }
     rebuilt(builder)
+}
+
+/// What a null takes in a large array: its tag and its offset.
+const NULL_ELEMENT_BYTES: usize = 5;
+
+/// How many nulls an assignment puts before the positions that its path names.
+fn gap_count<S: AsRef<str>>(levels: &[Level<'_>], path: &[Option<S>]) -> usize {
+    let existing = match levels.last() {
+        Some(&Level {
+            container,
+            place: Place::Missing(position),
+        }) if container.is_array() => position - container.len(),
+        Some(_) | None => 0,
+    };
+    let created = path[levels.len()..].iter().flatten();
+    let positions = created.filter_map(|step| usize::try_from(parse_index(step.as_ref())?).ok());
+    positions.fold(existing, usize::saturating_add)
 }
 
 /// Follows the path as far as it exists. `None`: the change has no effect.

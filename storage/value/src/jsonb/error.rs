@@ -13,6 +13,8 @@ pub enum JsonErrorKind {
     Number,
     /// Larger than [`super::BYTES_MAX`].
     Size,
+    /// The node's memory budget has no room to build it. Parsing and editing raise it, a state machine never does.
+    Memory,
 }
 
 impl JsonErrorKind {
@@ -24,6 +26,7 @@ impl JsonErrorKind {
             Self::Depth => "54001",
             Self::Number => "22003",
             Self::Size => "54000",
+            Self::Memory => "53200",
         }
     }
 }
@@ -65,6 +68,17 @@ impl JsonError {
                 super::BYTES_MAX
             ),
             detail: None,
+            hint: None,
+            context: None,
+        }
+    }
+
+    /// No memory to build it.
+    pub fn memory(bytes: usize) -> Self {
+        Self {
+            kind: JsonErrorKind::Memory,
+            message: "out of memory".to_owned(),
+            detail: Some(format!("Failed on request of size {bytes}.")),
             hint: None,
             context: None,
         }

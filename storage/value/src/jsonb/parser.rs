@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use super::builder::ADMITTED_BYTES_MIN;
 use super::lexer::Expected;
 use super::{DEPTH_MAX, JsonBuilder, JsonError, Jsonb, Lexer, Token};
 use crate::Numeric;
@@ -84,9 +85,30 @@ pub fn validate(text: &str) -> Result<(), JsonError> {
 }
 
 pub(super) fn parse(text: &str) -> Result<Jsonb, JsonError> {
+    let is_large = text.len() >= ADMITTED_BYTES_MIN;
+    let _room = is_large
+        .then(|| JsonBuilder::admit(text.len(), widest_open(text)))
+        .transpose()?;
     let mut builder = JsonBuilder::with_capacity(text.len() + text.len() / 4);
     parse_events(text, true, &mut builder)?;
     builder.finish()
+}
+
+/// The most children that the open containers of a text have at once. Strings are not told apart, so it is an estimate.
+fn widest_open(text: &str) -> usize {
+    let (mut starts, mut count, mut widest) = (Vec::new(), 0, 0);
+    for byte in text.bytes() {
+        match byte {
+            b'[' | b'{' if starts.len() < DEPTH_MAX => starts.push(count),
+            b']' | b'}' => count = starts.pop().unwrap_or(count),
+            b',' => {
+                count += 1;
+                widest = widest.max(count);
+            }
+            _ => {}
+        }
+    }
+    widest
 }
 
 /// What may come next.

@@ -24,6 +24,24 @@ impl Jsonb {
         let _ = write_value(&mut text, self.view(), true);
         text
     }
+
+    /// Bytes of [`pretty`](Self::pretty), which indentation can make thousands of times those of the document.
+    pub fn pretty_length(&self) -> usize {
+        let mut length = Length(0);
+        // Counting cannot fail.
+        let _ = write_value(&mut length, self.view(), true);
+        length.0
+    }
+}
+
+/// Counts bytes instead of keeping them.
+struct Length(usize);
+
+impl Write for Length {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.0 += text.len();
+        Ok(())
+    }
 }
 
 /// An open container and the position of its next child.
@@ -87,9 +105,10 @@ fn write_value(out: &mut impl Write, root: JsonRef<'_>, pretty: bool) -> fmt::Re
 }
 
 fn new_line(out: &mut impl Write, depth: usize) -> fmt::Result {
+    static SPACES: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| " ".repeat(4096));
     out.write_char('\n')?;
-    for _ in 0..depth {
-        out.write_str("    ")?;
+    for start in (0..4 * depth).step_by(SPACES.len()) {
+        out.write_str(&SPACES[..(4 * depth - start).min(SPACES.len())])?;
     }
     Ok(())
 }

@@ -130,4 +130,6 @@ pub enum AbortReason {
     Lost,
     /// What it added does not fit the value it got to see. 22003.
     AddOutOfRange,
+    /// The number it added to was deleted or replaced while it waited to see it. 40001.
+    AddTargetGone,
 }

@@ -340,15 +340,25 @@ impl LockTable {
         free
     }
 
-    /// Whether what an owner added fits the values now, where it gave back an A and has just been granted X instead.
-    pub(super) fn converted_fit(&self, owner: OwnerId, granted: &[Explicit], values: &dyn Values) -> bool {
+    /// Checks that what an owner added fits the values now, where it gave back an A and has just been granted X instead.
+    pub(super) fn check_converted(
+        &self,
+        owner: OwnerId,
+        granted: &[Explicit],
+        values: &dyn Values,
+    ) -> Result<(), super::AbortReason> {
         let converted = granted.iter().filter(|item| item.modes.contains(ModeSet::X));
-        let mut holds = converted.filter_map(|item| self.holds.find(&self.tree, item.node, owner));
-        holds.all(|hold| {
-            let Hold { node, ceded, .. } = self.holds[hold];
-            let value = || number(&self.tree.name(node), values);
-            !ceded || self.adds.fits_alone(hold, value().as_ref())
-        })
+        let holds = converted.filter_map(|item| self.holds.find(&self.tree, item.node, owner));
+        for hold in holds.filter(|hold| self.holds[*hold].ceded) {
+            let value = number(&self.tree.name(self.holds[hold].node), values);
+            if !self.adds.fits_alone(hold, value.as_ref()) {
+                return Err(match value {
+                    Some(_) => super::AbortReason::AddOutOfRange,
+                    None => super::AbortReason::AddTargetGone,
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Turns the A requests of a waiting ticket that have no room (any more) into X requests.

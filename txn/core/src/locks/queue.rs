@@ -276,11 +276,11 @@ impl LockTable {
                     .filter(|_| item.modes == ModeSet::A);
                 self.take(owner, step, item.node, item.modes, add);
             }
-            if !self.converted_fit(owner, &waiting.plan.explicit, values) {
+            if let Err(reason) = self.check_converted(owner, &waiting.plan.explicit, values) {
                 self.events.push(Event::Aborted {
                     txn,
                     ticket: Some(ticket),
-                    reason: super::AbortReason::AddOutOfRange,
+                    reason,
                 });
                 return;
             }

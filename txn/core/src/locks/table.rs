@@ -182,6 +182,11 @@ impl LockTable {
         std::mem::take(&mut self.events)
     }
 
+    /// Changes the memory cap for requests to come.
+    pub fn set_memory_bytes_max(&mut self, bytes: usize) {
+        self.config.memory_bytes_max = bytes;
+    }
+
     /// Bytes of memory in use.
     pub fn size(&self) -> usize {
         self.tree.size()

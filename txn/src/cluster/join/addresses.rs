@@ -50,7 +50,7 @@ pub(super) fn start(node: &Arc<Node>, rpc: &Arc<Rpc>, description: NodeDescripti
 }
 
 /// Whether another node says that this one is no member any more: its own copy of the records may have ended before that.
-fn is_shut_out(rpc: &Rpc) -> bool {
+pub(super) fn is_shut_out(rpc: &Rpc) -> bool {
     let says_so = |state: &PeerState| matches!(state, PeerState::Refused(Refusal::NotMember));
     rpc.status().iter().any(|peer| says_so(&peer.state))
 }

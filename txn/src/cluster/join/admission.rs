@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use consensus::reconcile::NodeState;
 use consensus::rpc::{ClusterId, Directory, JOIN, Rpc, ask_to_join, system_clock};
-use consensus::{NodeId, Service, TransportError};
+use consensus::{ClusterVersion, NodeId, Service, TransportError};
 use serde::{Deserialize, Serialize};
 
-use super::{NetworkError, Security};
+use super::{NetworkConfig, NetworkError};
 use crate::cluster::NodeDescription;
 use crate::replica::command::{decode, encode};
 use crate::{Node, TxnError};
@@ -28,6 +28,22 @@ pub(super) struct Application {
     pub(super) description: NodeDescription,
     /// The number it should get: that of its certificate.
     pub(super) wanted: Option<NodeId>,
+}
+
+impl Application {
+    /// Refuses an application for another number than that of the certificate it came with.
+    fn check_sender(&self, certified: NodeId) -> Result<(), TxnError> {
+        if self.wanted == Some(certified) && self.place.is_none_or(|(_, node)| node == certified) {
+            return Ok(());
+        }
+        tracing::warn!(
+            certified,
+            "a process asks for another place than that of its certificate"
+        );
+        Err(TxnError::Limit(format!(
+            "the certificate is for node {certified}, and the request or the data directory is that of another node"
+        )))
+    }
 }
 
 /// What it is told.
@@ -53,10 +69,11 @@ impl Admitted {
 /// Asks for a place; tries again while nobody answers, at most for so long.
 pub(super) async fn apply(
     address: &str,
-    security: &Security,
+    network: &NetworkConfig,
     application: &Application,
     patience: Duration,
 ) -> Result<Admitted, NetworkError> {
+    let (security, version) = (&network.security, ClusterVersion::unknown(network.hold_version));
     // Where nodes may not speak plain text, asking again would not help.
     for candidate in tokio::net::lookup_host(address).await.into_iter().flatten() {
         security.check(candidate)?;
@@ -66,7 +83,16 @@ pub(super) async fn apply(
     let mut is_told = false;
     loop {
         let timeout = ASK_TIMEOUT.min(patience);
-        let reason = match ask_to_join(address, security, system_clock(), body.clone(), timeout).await {
+        let reason = match ask_to_join(
+            address,
+            security,
+            system_clock(),
+            version.clone(),
+            body.clone(),
+            timeout,
+        )
+        .await
+        {
             Ok(answer) => return Ok(decode(&answer)?),
             Err(TransportError::Failed(reason)) => {
                 let address = address.to_owned();
@@ -106,11 +132,14 @@ struct Desk {
 
 #[async_trait]
 impl Service for Desk {
-    async fn answer(&self, _: NodeId, body: Bytes) -> Result<Bytes, TransportError> {
+    async fn answer(&self, sender: NodeId, body: Bytes) -> Result<Bytes, TransportError> {
         let stopped = || TransportError::Unreachable("the node has stopped".into());
         let node = self.node.upgrade().ok_or_else(stopped)?;
         let rpc = self.rpc.upgrade().ok_or_else(stopped)?;
         let application: Application = decode(&body).map_err(refusal)?;
+        if rpc.security().numbered().is_some() {
+            application.check_sender(sender).map_err(refusal)?;
+        }
         let admitted = admit(&node, &rpc, application).await.map_err(refusal)?;
         encode(&admitted).map_err(refusal)
     }
@@ -172,4 +201,17 @@ async fn admit(node: &Arc<Node>, rpc: &Rpc, application: Application) -> Result<
         shard_count: registered.shard_count,
         nodes: registered.nodes,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_messages() {
+        golden::Layouts::default()
+            .of::<Application>()
+            .of::<Admitted>()
+            .check("src/golden_bytes/messages/admission.txt");
+    }
 }

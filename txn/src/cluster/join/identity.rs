@@ -14,25 +14,25 @@ const IDENTITY: &[u8] = b"identity";
 
 /// Who a data directory is.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     /// Its own, from its first start on.
-    pub(super) uuid: [u8; 16],
+    pub(crate) uuid: [u8; 16],
     /// Its place, once it has one.
-    pub(super) place: Option<Place>,
+    pub(crate) place: Option<Place>,
 }
 
 /// A node's place in the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Place {
-    pub(super) cluster: ClusterId,
-    pub(super) node: NodeId,
+pub(crate) struct Place {
+    pub(crate) cluster: ClusterId,
+    pub(crate) node: NodeId,
     /// Whether the cluster began here. Others never make groups of their own (P2).
-    pub(super) is_founder: bool,
+    pub(crate) is_founder: bool,
 }
 
 impl Identity {
     /// That of a directory; a new one is durable on return (P1).
-    pub(super) fn load(engine: &Engine) -> Result<Identity, TxnError> {
+    pub(crate) fn load(engine: &Engine) -> Result<Identity, TxnError> {
         if let Some(bytes) = engine.local_get(IDENTITY)? {
             return decode(&bytes);
         }
@@ -51,7 +51,7 @@ impl Identity {
     }
 
     /// Takes a place for ever.
-    pub(super) fn settle(&mut self, engine: &Engine, place: Place) -> Result<(), TxnError> {
+    pub(crate) fn settle(&mut self, engine: &Engine, place: Place) -> Result<(), TxnError> {
         if self.place == Some(place) {
             return Ok(());
         }
@@ -59,7 +59,8 @@ impl Identity {
         self.save(engine)
     }
 
-    fn save(&self, engine: &Engine) -> Result<(), TxnError> {
+    /// Makes it durable.
+    pub(crate) fn save(&self, engine: &Engine) -> Result<(), TxnError> {
         Ok(engine.local_put(IDENTITY, &encode(self)?)?)
     }
 }

@@ -10,6 +10,7 @@
 //! bytes they will be stored as: that takes a third of the memory of their values, and COMMIT copies nothing. Past
 //! [`SPILL_BYTES`] everything held so far is set aside on disk ([`spill`]); reads look at both.
 
+mod additions;
 mod drain;
 mod merge;
 mod spill;
@@ -24,12 +25,14 @@ use ahash::AHashMap;
 use bytes::Bytes;
 use smallvec::SmallVec;
 use storage::engine::Engine;
+use storage::memory::{Grant, Purpose};
 use storage::version::Version;
-use storage::{Action, Datum, Path, PathOp, Row, StorageError};
+use storage::{Action, Datum, PathOp, Row, StorageError};
 
 use crate::replica::command::TransactionId;
 use crate::routing::placement::{Placement, ShardId};
 use crate::{IndexId, Key, RowWrite, TableId, TxnError};
+use additions::is_addition;
 use merge::Merge;
 use spill::{Spill, Spilled, Writes, prefix_end};
 
@@ -57,6 +60,8 @@ pub(crate) struct Buffer {
     bytes: usize,
     /// The largest write among them.
     largest: usize,
+    /// Their share of the node's memory.
+    grant: Option<Grant>,
     /// What was set aside, and how much of the journal went with it.
     spill: Option<Spill>,
     spilled: u64,
@@ -99,13 +104,14 @@ impl Stored {
 }
 
 /// Bytes an operation takes, roughly.
-fn operation_size(operation: &PathOp) -> usize {
+pub(super) fn operation_size(operation: &PathOp) -> usize {
     let argument = match &operation.action {
         Action::Set { value, .. } | Action::Insert(value) => value.as_bytes().len(),
         Action::SetColumn(value) | Action::Backfill(value) => match value {
             Datum::Jsonb(value) => value.as_bytes().len(),
             Datum::Text(text) | Datum::Json(text) => text.len(),
             Datum::Bytea(bytes) => bytes.len(),
+            Datum::Array(_) | Datum::Record(_) => value.size(),
             _ => 32,
         },
         Action::Remove | Action::Add(_) => 32,
@@ -239,10 +245,12 @@ impl Buffer {
         self.spilled + self.journal.len() as u64
     }
 
-    /// Whether so much is held in memory that it should be set aside.
+    /// Whether so much is held in memory that it should be set aside, by itself or for the node's budget.
     /// One large row alone is not: on its way to the disk and back it would take several times its size.
-    pub(crate) fn is_large(&self) -> bool {
-        self.bytes - self.largest > SPILL_BYTES
+    pub(crate) fn must_spill(&mut self) -> bool {
+        let grant = self.grant.get_or_insert_with(|| Grant::new(Purpose::Writes));
+        let bytes = self.bytes - self.largest;
+        bytes > SPILL_BYTES || !grant.try_resize_fairly(bytes)
     }
 
     /// Sets everything held in memory aside.
@@ -260,7 +268,7 @@ impl Buffer {
         self.spilled_tables.extend(self.rows.keys().map(|(table, _)| *table));
         self.spilled = self.mark();
         self.journal = Vec::new();
-        (self.rows, self.entries, self.bytes, self.largest) = Default::default();
+        (self.rows, self.entries, self.bytes, self.largest, self.grant) = Default::default();
         Ok(())
     }
 
@@ -487,27 +495,6 @@ impl Buffer {
         })
     }
 
-    /// Whether there may be [`additions`](Self::additions).
-    pub(crate) fn has_additions(&self, table: TableId) -> bool {
-        self.added_to.contains(&table)
-    }
-
-    /// Numbers of a table that were added to and not written otherwise since.
-    pub(crate) fn additions(&self, table: TableId) -> Result<Vec<(Key, Path)>, TxnError> {
-        let range = (
-            Bound::Included((table, Key::new())),
-            Bound::Excluded((table + 1, Key::new())),
-        );
-        let of_rows = self.between(&self.rows, range, false, usize::MAX, |(_, key), writes| {
-            let open = open_additions(writes);
-            (!open.is_empty()).then(|| (key.clone(), open))
-        })?;
-        let flat = of_rows
-            .into_iter()
-            .flat_map(|(key, open)| open.into_iter().map(move |path| (key.clone(), path)));
-        Ok(flat.collect())
-    }
-
     /// Shards with something to write, in no order, repeated.
     pub(crate) fn shards(&self, placement: &Placement) -> Vec<ShardId> {
         // What was set aside is so much that it is everywhere.
@@ -595,29 +582,6 @@ impl Buffer {
         };
         self.clears.iter().rev().find(of_index).map(|clear| clear.order)
     }
-}
-
-/// Paths of a row that were added to and not written otherwise since.
-fn open_additions(writes: &[Buffered<Stored>]) -> Vec<Path> {
-    let mut open: Vec<Path> = Vec::new();
-    for write in writes {
-        match &write.write {
-            Stored::Put(_) | Stored::Delete | Stored::Move(_) => open.clear(),
-            Stored::Change(operations) => {
-                for operation in operations.iter().filter(|operation| operation.is_visible()) {
-                    open.retain(|path| !operation.path.covers(path));
-                    if is_addition(operation) {
-                        open.push(operation.path.clone());
-                    }
-                }
-            }
-        }
-    }
-    open
-}
-
-fn is_addition(operation: &PathOp) -> bool {
-    matches!(operation.action, Action::Add(_))
 }
 
 fn overlay(writes: &[Buffered<Stored>], command: CommandNumber, cleared: Option<u64>) -> Option<Overlay> {

@@ -260,6 +260,7 @@ impl<'a> Apply<'a> {
             let hidden_below = self.hidden_below(key, safe_point);
             for garbage in mvcc::collect_key(&self.family.newest(), key, safe_point, hidden_below)? {
                 self.batch.delete(self.family, &garbage);
+                self.family.note_deleted(&garbage);
             }
             self.note(key);
         }

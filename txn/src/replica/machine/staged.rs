@@ -92,6 +92,7 @@ fn write_parts(
         }
         write_out(engine, rows)?;
         batch.delete(family, &key);
+        family.note_deleted(&key);
     }
     Ok(keys)
 }
@@ -121,6 +122,7 @@ pub(super) fn forget(family: &Family, batch: &mut Batch, transaction: Transactio
     cursor.seek_to_first();
     while let Some((key, _)) = cursor.item() {
         batch.delete(family, key);
+        family.note_deleted(key);
         cursor.next();
     }
     Ok(cursor.status()?)

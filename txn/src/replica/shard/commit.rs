@@ -64,6 +64,7 @@ impl Shard {
         writes: Writes,
         others_stand: impl FnOnce() -> Result<(), TxnError>,
     ) -> Result<Proposed, TxnError> {
+        self.await_lease().await;
         let marked = {
             let mut core = self.core();
             let marked = self.mark(&mut core, (transaction, epoch), writes)?;
@@ -84,6 +85,7 @@ impl Shard {
         };
         // Boxed: asking another node makes neither the future of a commit here larger nor its type deeper.
         let timestamp = node.draw().boxed().await?;
+        self.await_lease().await;
         unmark.transaction = None;
         self.propose_marked(self.core(), marked, timestamp, others_stand)
     }

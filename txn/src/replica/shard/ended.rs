@@ -67,11 +67,12 @@ impl Shard {
         }
     }
 
-    /// All transactions that hold or wait for something here.
+    /// All transactions that use the shard. Some may be listed twice.
     pub(crate) fn transactions(&self) -> Vec<TransactionId> {
         let core = self.core();
         let mut ids = core.locks.transactions();
         ids.extend(core.participant.undecided().map(|txn| txn.0));
+        ids.extend(core.locks.users.keys());
         ids
     }
 
@@ -84,6 +85,7 @@ impl Shard {
         for txn in &fallen {
             core.locks.ended.insert(txn.0);
         }
+        core.locks.users.retain(|id, _| !gone.contains(id));
         if !fallen.is_empty() {
             core.locks.forget_exclusive(&self.live, |id| gone.contains(&id));
             tracing::info!(

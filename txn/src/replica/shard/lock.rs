@@ -4,7 +4,7 @@
 
 use ahash::HashMap;
 use bytes::Bytes;
-use futures::FutureExt;
+use storage::memory::{Grant, Purpose};
 use storage::mvcc::{self, Wanted};
 use storage::path::Parts;
 use storage::{Datum, Numeric, Path, Step};
@@ -12,9 +12,11 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::asker::Asker;
+use super::backoff::User;
 use super::commit::table_changed;
 use super::ended::Ended;
 use super::pending::Pending;
+use super::wakeups::{Answer, Escalation, Wakeups, error_of};
 use super::{Core, Shard};
 use crate::commit::Attempt;
 use crate::coordinator::live::Live;
@@ -25,78 +27,19 @@ use crate::remote::message::LockWire;
 use crate::replica::command::{Epoch, TransactionId, decode, encode};
 use crate::{Isolation, Key, LockName, LockRequest, LockWait, Mode, TableId, TxnError};
 
-/// What a sleeper is told: positions of requests that asked for A and are covered by X, or why it waits no more.
-type Answer = Result<Vec<usize>, AbortReason>;
-
 /// The lock table and its sleepers.
 pub(crate) struct Locks {
     table: LockTable,
+    /// The table's share of the node's memory, and its own cap.
+    grant: Grant,
+    memory_bytes_max: usize,
     sleepers: HashMap<Ticket, oneshot::Sender<Answer>>,
     /// Who asked for ACCESS EXCLUSIVE: only then lock-free reads look at the table at all.
     exclusive_tables: Vec<(TransactionId, TableId)>,
     /// Transactions of other nodes that are over here.
     pub(crate) ended: Ended,
-}
-
-/// What is to be done once the mutex is released.
-#[must_use]
-#[derive(Default)]
-pub(crate) struct Wakeups {
-    answers: Vec<(oneshot::Sender<Answer>, Answer)>,
-    dooms: Vec<(TransactionId, AbortReason)>,
-}
-
-impl Wakeups {
-    /// Wakes sleepers, and stops transactions that were not asleep.
-    pub(crate) fn wake(self, live: &Live) {
-        for (sleeper, answer) in self.answers {
-            // A sleeper that went away has its wait cancelled by its guard.
-            let _ = sleeper.send(answer);
-        }
-        for (id, reason) in self.dooms {
-            if let Some(inner) = live.get(id) {
-                inner.interrupt.doom(error_of(live, inner.owner.serializable, reason));
-            } else if live.remote.is_elsewhere(id) {
-                // Nobody who was not asleep is told of a deadlock, so the isolation does not matter.
-                live.remote.doom(id, error_of(live, false, reason));
-            }
-        }
-    }
-}
-
-/// What a transaction is told about the end of its wait.
-fn error_of(live: &Live, is_serializable: bool, reason: AbortReason) -> TxnError {
-    match reason {
-        AbortReason::Deadlock(cycle) => {
-            let lines = cycle.iter().map(|wait| describe(live, wait));
-            let detail = lines.collect::<Vec<_>>().join("\n");
-            match is_serializable {
-                true => TxnError::Serialization { detail },
-                false => TxnError::Deadlock { detail },
-            }
-        }
-        AbortReason::Wounded { by } => {
-            TxnError::serialization(format!("an older transaction ({by}) needs a lock this one holds"))
-        }
-        AbortReason::Died { older } => TxnError::serialization(format!(
-            "this transaction would have to wait for an older one ({older})"
-        )),
-        AbortReason::Lost => TxnError::locks_lost(),
-        AbortReason::AddOutOfRange => TxnError::AddOutOfRange,
-    }
-}
-
-/// One line of a deadlock's detail, in PostgreSQL's words.
-fn describe(live: &Live, wait: &Wait) -> String {
-    let Wait {
-        waiter_session,
-        blocker_session,
-        mode,
-        name,
-        ..
-    } = wait;
-    let name = live.lock_text(name);
-    format!("Process {waiter_session} waits for {mode} on {name}; blocked by process {blocker_session}.")
+    /// Transactions that depend on this epoch, with or without locks ([`super::drain`]).
+    pub(super) users: HashMap<TransactionId, User>,
 }
 
 /// Numbers that `A` locks are granted on: the newest state of their path.
@@ -146,15 +89,19 @@ fn number_at(datum: &Datum, path: &Path) -> Option<Numeric> {
 impl Locks {
     pub(crate) fn new(config: LockConfig, epoch: Epoch) -> Locks {
         Locks {
+            grant: Grant::new(Purpose::Locks),
+            memory_bytes_max: config.memory_bytes_max,
             table: LockTable::new(config, epoch),
             sleepers: HashMap::default(),
             exclusive_tables: Vec::new(),
             ended: Ended::default(),
+            users: HashMap::default(),
         }
     }
 
-    /// Turns the table's events into wake-ups.
+    /// Turns the table's events into wake-ups, and accounts for its memory.
     fn wakeups(&mut self) -> Wakeups {
+        self.grant.resize(self.table.size());
         let mut wakeups = Wakeups::default();
         for event in self.table.take_events() {
             match event {
@@ -164,10 +111,14 @@ impl Locks {
                         .extend(self.sleepers.remove(&ticket).map(|sleeper| (sleeper, Ok(exclusive))));
                 }
                 Event::Aborted {
+                    txn,
                     ticket: Some(ticket),
                     reason,
-                    ..
                 } => {
+                    // A savepoint would keep the locks that the older transaction waits for.
+                    if matches!(reason, AbortReason::Wounded { .. }) {
+                        wakeups.dooms.push((txn.0, reason.clone()));
+                    }
                     wakeups
                         .answers
                         .extend(self.sleepers.remove(&ticket).map(|sleeper| (sleeper, Err(reason))));
@@ -178,7 +129,7 @@ impl Locks {
                     reason,
                 } => wakeups.dooms.push((txn.0, reason)),
                 Event::Escalated { txn, name, mode, count } => {
-                    tracing::info!(txn = txn.0, ?name, %mode, count, "locks were traded for a coarser one");
+                    wakeups.escalations.push(Escalation { txn, name, mode, count });
                 }
             }
         }
@@ -318,23 +269,17 @@ impl Shard {
     }
 
     /// Takes a batch of locks; `false` if [`LockWait::Skip`] found one that is not free. The number is that of the newest
-    /// proposal an error rests on, 0 if there is none.
+    /// proposal an error rests on, 0 if there is none. The epoch is the one that [`Self::enter`] returned first.
     pub(crate) async fn lock(&self, asker: Asker<'_>, epoch: Epoch, batch: Batch<'_>) -> (Result<bool, TxnError>, u64) {
         let Batch {
             requests,
             step,
             wait,
-            is_first,
+            is_first: _,
             deadline,
             has_written,
             planned,
         } = batch;
-        if self.is_closed()
-            && self.may_wait(asker.id(), is_first)
-            && let Err(error) = self.await_opening(asker, deadline).boxed().await
-        {
-            return (Err(error), 0);
-        }
         if let Err(error) = self.confirm_lease().await {
             return (Err(error), 0);
         }
@@ -414,6 +359,8 @@ impl Shard {
                 }
             }
             let had_waits = !locks.sleepers.is_empty();
+            let bytes_max = locks.memory_bytes_max.min(locks.grant.ceiling());
+            locks.table.set_memory_bytes_max(bytes_max);
             let outcome = locks.table.request(request, &self.numbers(pending));
             let answered = match outcome {
                 Outcome::Granted { exclusive } => Ok(Ok(exclusive)),
@@ -552,6 +499,7 @@ impl Shard {
 
     /// Gives back all locks of a transaction. What it wrote must be visible to readers under locks by now.
     pub(crate) fn release_locks(&self, core: &mut Core, id: TransactionId) -> Wakeups {
+        core.locks.users.remove(&id);
         if !core.locks.exclusive_tables.is_empty() {
             let before = core.locks.exclusive_tables.len();
             core.locks.exclusive_tables.retain(|(holder, _)| *holder != id);

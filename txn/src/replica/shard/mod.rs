@@ -19,18 +19,22 @@
 //!      over nothing is done any more: the next leader, here or elsewhere, is another [`Shard`].
 
 pub(crate) mod asker;
+pub(crate) mod backoff;
 mod closed;
 pub(crate) mod commit;
+pub(crate) mod drain;
 pub(crate) mod ended;
 pub(crate) mod garbage;
 pub(crate) mod lock;
 pub(crate) mod outbox;
 pub(crate) mod pending;
 pub(crate) mod read;
+pub(crate) mod redirect;
 mod restored;
 pub(crate) mod split;
 pub(crate) mod steps;
 pub(crate) mod stored;
+pub(crate) mod wakeups;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -41,14 +45,14 @@ use ahash::HashMap;
 use consensus::{ConsensusError, Group, Proposal, Role};
 use parking_lot::{Mutex, RwLock};
 use storage::mvcc::Clears;
-use tokio::sync::oneshot;
+use tokio::sync::{OnceCell, oneshot};
 
 use crate::TxnError;
 use crate::commit::{Anchor, Participant, Reply};
 use crate::coordinator::laps::Laps;
 use crate::coordinator::live::Live;
 use crate::locks::{LockConfig, TxnId};
-use crate::replica::command::{Decision, Epoch, Outcome};
+use crate::replica::command::{Decision, Epoch, Outcome, Timestamp};
 use crate::replica::from_consensus;
 use crate::replica::machine::copies::Copies;
 use crate::routing::placement::ShardId;
@@ -68,7 +72,10 @@ pub(crate) struct Shard {
     lock_config: LockConfig,
     /// Newest state of each sequence used in this leadership, proposed or applied (of the meta group).
     pub(crate) sequences: Mutex<HashMap<u32, Vec<u8>>>,
-    gate: split::Gate,
+    gate: drain::Gate,
+    transfers: redirect::Transfers,
+    /// After it was split: above every snapshot that is read here.
+    left_at: OnceCell<Timestamp>,
     /// Generation whose locks stand, or [`NONE_STANDS`]. Written with the core locked before locks pass on, and read without: two
     /// commits on two shards may each ask about the other's.
     standing: AtomicU64,
@@ -79,8 +86,6 @@ pub(crate) struct Shard {
 const NONE_STANDS: u64 = u64::MAX;
 /// How long a leader without a lease is waited for to be heard again, or to learn that another one leads.
 const CUT_OFF: Duration = Duration::from_secs(5);
-/// How long somebody waits for a quorum to confirm that this node still leads.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What apply and readers tell each other, beside the family.
 pub(crate) struct Facts {
@@ -126,7 +131,7 @@ pub(crate) struct Core {
     over: Option<TxnError>,
     /// The shard, if it was split: nothing is read, locked or written here any more (see [`split`]).
     moved: Option<ShardId>,
-    /// It is about to be split: nobody begins to commit.
+    /// It is about to be split, or to get another leader: nobody begins to commit.
     is_settling: bool,
     pub(crate) outbox: Outbox,
     /// Transactions that other shards decide, and those that this one decides.
@@ -195,7 +200,9 @@ impl Shard {
             term: epoch.term,
             lock_config,
             sequences: Mutex::default(),
-            gate: split::Gate::default(),
+            gate: drain::Gate::default(),
+            transfers: redirect::Transfers::default(),
+            left_at: OnceCell::new(),
             standing: AtomicU64::new(core.standing()),
             core: Mutex::new(core),
         })
@@ -214,22 +221,6 @@ impl Shard {
     /// Whether its group has stopped here for good: it leads no more, and stays known to say why.
     pub(crate) fn has_stopped(&self) -> bool {
         self.group.current_leadership().role == Role::Stopped
-    }
-
-    /// Waits until [`Self::has_lease`]; asks the quorum if it has not answered for long.
-    ///
-    /// # Errors
-    /// [`TxnError::Serialization`]: another node leads, or a quorum cannot be reached.
-    pub(crate) async fn confirm_lease(&self) -> Result<(), TxnError> {
-        if self.has_lease() {
-            return Ok(());
-        }
-        let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, self.group.ensure_linearizable()).await;
-        match confirmed {
-            Ok(Ok(())) if self.has_lease() => Ok(()),
-            Ok(Err(consensus::ConsensusError::Engine(error))) => Err(error.into()),
-            Ok(_) | Err(_) => Err(TxnError::leader_changed()),
-        }
     }
 
     /// The guarded part. Never held over an await.

@@ -151,7 +151,7 @@ impl Shard {
         completes: Option<TransactionId>,
     ) -> Result<(u64, Awaited), TxnError> {
         core.check_leads()?;
-        let is_promised = body.is_promised();
+        let is_promised = body.is_promised() || self.may_use_reserve(&body);
         core.outbox.waiting.push(Item { body, completes });
         let proposed = self.send(core, is_promised);
         if proposed.is_err() {

@@ -1,102 +1,36 @@
 //! Split: a leader lets its shard be divided among two new ones (PROTOCOL.md §6).
 //!
 //! ```text
-//!   who comes for his first lock waits ─ others may finish ─ nobody begins to commit ─ nothing is on its way ─► Cut
-//!                                        half a second at most    who voted hears the decision
-//!   Cut applied: locks that are left fall (40001 at their next use); whoever waited asks the halves instead
+//!   Copy ─► the replicas copy ─► drain: no transaction uses the shard ─► nothing is in flight ─► Cut
+//!   Cut applied: whoever waited for the drain asks the halves instead
 //! ```
 //!
 //! From then on the shard answers for transactions only: what it decided, and ABORT where it decided nothing. Reads of its rows
 //! that have begun go on in its family, which is emptied when no snapshot is that old any more.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::sync::{Mutex, Notify, OnceCell};
-use tokio::time::Instant;
-
-use super::asker::Asker;
+use super::backoff::Urgency;
+use super::drain::NotChanged;
 use super::{Awaited, Shard};
 use crate::TxnError;
 use crate::node::NodeInner;
 use crate::node::housekeeping::safe_point;
-use crate::node::outcome::began_ms;
-use crate::replica::command::{Body, SplitStep, Timestamp, TransactionId};
+use crate::replica::command::{Body, SplitStep};
 use crate::routing::division::{DATA, Division};
 use crate::routing::shard_map::Split;
-use crate::timestamp::oracle::clock_ms;
 
-/// How long transactions that hold locks may go on.
-const FINISH_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long decisions are waited for: who voted asks after a second.
-const DECIDE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time between two looks at who is left.
+/// How long a drained shard may take to propose its Cut. Transactions wait meanwhile.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time between two attempts to propose it.
 const PAUSE: Duration = Duration::from_millis(2);
-/// A transaction that holds locks for so long will not end in [`FINISH_TIMEOUT`] either.
-const LONG_MS: u64 = 1_000;
-/// How long the shard is left alone because of such transactions, if it has to be split.
-const PATIENCE: Duration = Duration::from_secs(30);
-
-/// What a leader knows of the division of its shard, beside its family.
-#[derive(Default)]
-pub(super) struct Gate {
-    /// Who comes for his first lock waits.
-    is_closed: AtomicBool,
-    opened: Notify,
-    /// One cut at a time: an order may be repeated while it is carried out.
-    cutting: Mutex<()>,
-    /// When the shard was to be cut first.
-    asked: OnceLock<Instant>,
-    /// After it was cut: above every snapshot that is read here.
-    left_at: OnceCell<Timestamp>,
-}
-
-/// Keeps the gate closed.
-struct Closed<'a>(&'a Shard);
-
-impl Drop for Closed<'_> {
-    fn drop(&mut self) {
-        self.0.core().is_settling = false;
-        self.0.gate.is_closed.store(false, Ordering::Release);
-        self.0.gate.opened.notify_waiters();
-    }
-}
 
 impl Shard {
     /// Whether others own its rows.
     pub(crate) fn is_cut(&self) -> bool {
         self.facts.is_cut.load(Ordering::Acquire)
-    }
-
-    /// Whether some have to wait before they ask for locks.
-    pub(super) fn is_closed(&self) -> bool {
-        self.gate.is_closed.load(Ordering::Acquire)
-    }
-
-    /// Whether a transaction waits while the shard is closed. First only those that hold nothing, here or elsewhere: nobody who
-    /// is to finish can wait for them. When nobody begins to commit any more, all that would lose nothing by it.
-    pub(super) fn may_wait(&self, id: TransactionId, is_first: bool) -> bool {
-        let core = self.core();
-        is_first || (core.is_settling && !core.locks.holds(id))
-    }
-
-    /// Waits until the shard is open again, or was cut.
-    pub(super) async fn await_opening(&self, asker: Asker<'_>, deadline: Option<Instant>) -> Result<(), TxnError> {
-        loop {
-            let opened = self.gate.opened.notified();
-            tokio::pin!(opened);
-            opened.as_mut().enable();
-            if !self.is_closed() {
-                return Ok(());
-            }
-            tokio::select! {
-                () = opened => {}
-                error = asker.interrupt.interrupted() => return Err(error),
-                // Whoever is asked next says that it took too long.
-                () = super::lock::sleep_until(deadline) => return Ok(()),
-            }
-        }
     }
 
     /// Makes all replicas begin to copy the halves.
@@ -112,54 +46,41 @@ impl Shard {
         self.keep_house(Body::Split(SplitStep::Copy(division)))?.applied().await
     }
 
-    /// Cuts the shard; if that is patient, not while transactions hold locks for long. Must not be dropped before it
-    /// returns: nothing may begin to commit while the Cut is on its way.
+    /// Cuts the shard once no transaction uses it. Must not be dropped before it returns: nothing may begin to commit while
+    /// the Cut is on its way.
     ///
     /// # Errors
-    /// It was not cut: transactions go on for too long, or leadership was lost. Asking again goes on.
+    /// It was not cut: transactions go on, or leadership was lost. It may be asked for again.
     pub(crate) async fn cut(
         self: &Arc<Self>,
         node: &Arc<NodeInner>,
         split: &Split,
-        is_patient: bool,
-    ) -> Result<(), TxnError> {
-        let _one_at_a_time = self.gate.cutting.lock().await;
+        urgency: Urgency,
+    ) -> Result<(), NotChanged> {
         if self.is_cut() {
             return Ok(());
         }
-        let asked = self.gate.asked.get_or_init(Instant::now);
-        if (is_patient || asked.elapsed() < PATIENCE) && self.oldest_holder_ms() > LONG_MS {
-            return Err(TxnError::serialization("transactions hold locks of the shard for long"));
+        let _drained = self.drain(node, urgency).await?;
+        if self.is_cut() {
+            return Ok(());
         }
-        self.gate.is_closed.store(true, Ordering::Release);
-        let closed = Closed(self);
-        let finished = async {
-            while !self.core().locks.transactions().is_empty() {
+        let proposed = async {
+            // Read now: an index that was made by a commit that this shard took part in is among them.
+            let division = node.divide(split).await?;
+            loop {
+                self.settle().await;
+                if let Some(awaited) = self.propose_cut(&division)? {
+                    return Ok::<Awaited, TxnError>(awaited);
+                }
                 tokio::time::sleep(PAUSE).await;
             }
         };
-        // Whoever takes longer loses his locks.
-        let _ = tokio::time::timeout(FINISH_TIMEOUT, finished).await;
-        self.core().is_settling = true;
-        let deadline = Instant::now() + DECIDE_TIMEOUT;
-        self.await_decisions(deadline).await?;
-        // Read now: an index that was made by a commit that this shard took part in is among them.
-        let division = node.divide(split).await?;
-        let awaited = loop {
-            self.settle().await;
-            if let Some(awaited) = self.propose_cut(&division)? {
-                break awaited;
-            }
-            if Instant::now() > deadline {
-                return Err(TxnError::serialization("a shard is too busy to be split"));
-            }
-            tokio::time::sleep(PAUSE).await;
-        };
+        let proposed = tokio::time::timeout(PROPOSE_TIMEOUT, proposed).await;
+        let awaited = proposed.map_err(|_| TxnError::serialization("a shard is too busy to be split"))??;
         awaited.applied().await?;
-        drop(closed);
         match self.is_cut() {
             true => Ok(()),
-            false => Err(TxnError::serialization("the shard was not ready to be split")),
+            false => Err(TxnError::serialization("the shard was not ready to be split").into()),
         }
     }
 
@@ -174,34 +95,10 @@ impl Shard {
         Ok(Some(self.propose(&mut core, body, None)?.1))
     }
 
-    /// For how long the oldest transaction with locks here has been running.
-    fn oldest_holder_ms(&self) -> u64 {
-        let holders = self.core().locks.transactions();
-        let began = holders.into_iter().map(began_ms).min();
-        began.map_or(0, |began| clock_ms().saturating_sub(began))
-    }
-
-    /// Waits until no commit is on its way.
-    async fn await_decisions(self: &Arc<Self>, deadline: Instant) -> Result<(), TxnError> {
-        loop {
-            let signal = {
-                let mut core = self.core();
-                core.check_leads()?;
-                let Some(id) = core.pending.any() else { return Ok(()) };
-                core.pending.wait_for(id)
-            };
-            let Some(signal) = signal else { continue };
-            self.group.hurry();
-            if tokio::time::timeout_at(deadline, signal).await.is_err() {
-                return Err(TxnError::serialization("a commit on the shard is not decided yet"));
-            }
-        }
-    }
-
     /// After it was cut: removes its rows once nobody reads them any more.
     pub(crate) async fn empty(self: &Arc<Self>, node: &Arc<NodeInner>) -> Result<(), TxnError> {
         // Drawn after the cut: whoever may still read here has an older snapshot.
-        let left_at = *self.gate.left_at.get_or_try_init(|| node.draw()).await?;
+        let left_at = *self.left_at.get_or_try_init(|| node.draw()).await?;
         let safe_point = safe_point(node);
         if safe_point <= left_at || !self.has_data()? {
             return Ok(());

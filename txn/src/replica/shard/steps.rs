@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use ahash::HashSet;
 use bytes::Bytes;
 
-use super::lock::Wakeups;
+use super::wakeups::Wakeups;
 use super::{Core, Shard};
 use crate::TxnError;
 use crate::commit::record::{OnDecide, OnPrepare};
@@ -322,6 +322,9 @@ impl Shard {
                 return;
             }
             let now_ms = clock_ms();
+            // A user whose request was dropped half way may never be released. Other nodes are asked about theirs.
+            let may_run = |id| self.live.remote.is_elsewhere(id) || self.live.contains(id);
+            core.locks.users.retain(|id, _| may_run(*id));
             let is_coming = |txn| self.live.is_coordinating(txn) || self.live.remote.is_coming(txn);
             let mut actions = core.anchor.on_tick(now_ms, is_coming);
             actions.extend(core.participant.on_tick(now_ms, is_coming));

@@ -10,7 +10,8 @@ use sqlparser::ast::{DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionA
 use super::function::{CallArgs, FunctionChoice};
 use crate::bind::Binder;
 use crate::bind::context::Context;
-use crate::bind::same::same_call;
+use crate::bind::ordered_set::{direct_count, is_hypothetical, is_ordered_set};
+use crate::bind::same::{same, same_call};
 use crate::bound::visit;
 use crate::bound::{AggregateCall, Expr, ExprKind, SortKey};
 use crate::functions::{self, FunctionKind};
@@ -25,18 +26,30 @@ impl Binder<'_> {
         position: Option<u32>,
     ) -> SqlResult<Expr> {
         let before = (self.scope().in_aggregate, self.scope().no_sets);
-        let marks = (self.scope().aggregates.len(), self.scope().windows.len());
         self.scope().in_aggregate = true;
         self.scope().no_sets = Some("aggregate");
         let call = self.bind_aggregate_call(name, function, position);
         self.scope().in_aggregate = before.0;
         self.scope().no_sets = before.1;
         let call = call?;
-        let level = self.level_of(&call);
-        self.check_nesting(&call, level, marks, position)?;
+        let (direct, aggregated) = call.args.split_at(direct_count(&call));
+        let keys = call.order.iter().map(|key| &key.expr);
+        let level = self
+            .level_of(aggregated.iter().chain(&call.filter).chain(keys))
+            .unwrap_or(self.level());
+        if let Some(arg) = direct
+            .iter()
+            .find(|arg| self.level_of([*arg]).is_some_and(|inner| inner > level))
+        {
+            let message = "outer-level aggregate cannot contain a lower-level variable in its direct arguments";
+            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(arg.position));
+        }
+        self.check_nesting(&call, level, position)?;
         self.check_aggregate_place(level, position)?;
         let ty = call.ty;
         let id = self.register_aggregate(level, name, call);
+        let first = &mut self.scopes[level].first_aggregate;
+        *first = first.or(position);
         Ok(Expr {
             kind: ExprKind::Column(id),
             ty,
@@ -71,14 +84,7 @@ impl Binder<'_> {
         }
         let mut call = self.bind_call_args(function)?;
         if call.args.is_empty() && !star && function.within_group.is_empty() {
-            let takes_none = functions::by_name(name).iter().any(|f| f.args.is_empty());
-            if takes_none && name == "count" {
-                return Err(SqlError::new(
-                    SqlState::WRONG_OBJECT_TYPE,
-                    format!("{name}(*) must be used to call a parameterless aggregate function"),
-                )
-                .at(position));
-            }
+            require_star(name, position)?;
         }
         let mut within: Vec<Expr> = Vec::new();
         if !function.within_group.is_empty() {
@@ -100,6 +106,10 @@ impl Binder<'_> {
             call.args.extend(within);
         }
         let direct = call.args.len() - function.within_group.len();
+        if is_hypothetical(name) && direct == function.within_group.len() {
+            self.unify_hypothetical(&mut call.args)?;
+        }
+        let written = if distinct { call.args.clone() } else { Vec::new() };
         let choice = self.resolve_function(name, call, position, |candidate| {
             candidate.kind == FunctionKind::Aggregate
         })?;
@@ -113,8 +123,9 @@ impl Binder<'_> {
                 SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function {name} does not exist")).at(position),
             );
         };
+        self.check_within_group(chosen, &args, function.within_group.len(), position)?;
         let order = if function.within_group.is_empty() {
-            self.bind_aggregate_order(order_by, &args, distinct)?
+            self.bind_aggregate_order(order_by, &args, distinct.then_some(&written[..]))?
         } else {
             let mut keys = Vec::with_capacity(function.within_group.len());
             for (key, expr) in function.within_group.iter().zip(&args[direct..]) {
@@ -157,17 +168,21 @@ impl Binder<'_> {
         })
     }
 
+    /// ORDER BY inside a call. With DISTINCT, `distinct` are the arguments before they were converted; each key must be one.
     fn bind_aggregate_order(
         &mut self,
         keys: &[sql::OrderByExpr],
         args: &[Expr],
-        distinct: bool,
+        distinct: Option<&[Expr]>,
     ) -> SqlResult<Vec<SortKey>> {
         let mut order = Vec::with_capacity(keys.len());
         for key in keys {
             let expr = self.bind_expr(&key.expr)?;
-            let expr = self.unknown_to_text(expr)?;
-            if distinct && !args.iter().any(|arg| crate::bind::same::same(arg, &expr)) {
+            let mut expr = self.unknown_to_text(expr)?;
+            let mut pairs = distinct.into_iter().flatten().zip(args);
+            if let Some((_, arg)) = pairs.find(|(written, arg)| same(written, &expr) || same(arg, &expr)) {
+                expr = arg.clone();
+            } else if distinct.is_some() {
                 return Err(SqlError::new(
                     SqlState::INVALID_COLUMN_REFERENCE,
                     "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
@@ -179,8 +194,8 @@ impl Binder<'_> {
         Ok(order)
     }
 
-    /// The innermost query level whose columns a call uses; the current one if it uses none.
-    fn level_of(&self, call: &AggregateCall) -> usize {
+    /// The innermost query level whose columns some expressions use.
+    fn level_of<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> Option<usize> {
         let current = self.level();
         let mut level: Option<usize> = None;
         let mut look = |expr: &Expr| {
@@ -191,31 +206,20 @@ impl Binder<'_> {
                 }
             }
         };
-        for expr in call
-            .args
-            .iter()
-            .chain(&call.filter)
-            .chain(call.order.iter().map(|key| &key.expr))
-        {
-            visit::walk_expr(expr, &mut look);
-        }
-        level.unwrap_or(current)
+        exprs.into_iter().for_each(|expr| visit::walk_expr(expr, &mut look));
+        level
     }
 
     /// 42803 for an aggregate inside an aggregate of the same level.
-    fn check_nesting(
-        &self,
-        call: &AggregateCall,
-        level: usize,
-        marks: (usize, usize),
-        position: Option<u32>,
-    ) -> SqlResult<()> {
+    fn check_nesting(&self, call: &AggregateCall, level: usize, position: Option<u32>) -> SqlResult<()> {
         let scope = &self.scopes[level];
         let (mut nested, mut window) = (None, None);
         let mut look = |expr: &Expr| {
             if let ExprKind::Column(id) = expr.kind {
                 let place = Some(expr.position.or(position));
-                if scope.aggregates.iter().any(|(column, _)| column.id == id) {
+                if scope.aggregates.iter().any(|(column, _)| column.id == id)
+                    || scope.groupings.iter().any(|(column, ..)| column.id == id)
+                {
                     nested = nested.or(place);
                 }
                 if scope.windows.iter().any(|(column, _)| column.id == id) {
@@ -231,7 +235,6 @@ impl Binder<'_> {
         {
             visit::walk_expr(expr, &mut look);
         }
-        let _ = marks;
         if let Some(place) = nested {
             return Err(SqlError::new(SqlState::GROUPING_ERROR, "aggregate function calls cannot be nested").at(place));
         }
@@ -269,15 +272,24 @@ impl Binder<'_> {
     }
 
     fn register_aggregate(&mut self, level: usize, name: &str, call: AggregateCall) -> crate::bound::ColumnId {
+        let mut is_volatile = false;
+        visit::aggregate_exprs(&call, &mut |expr| is_volatile |= expr.is_volatile());
+        let is_shared = !is_volatile || self.scopes[level].context.repeats_targets();
         if let Some((column, _)) = self.scopes[level]
             .aggregates
             .iter()
-            .find(|(_, known)| same_call(known, &call))
+            .find(|(_, known)| is_shared && same_call(known, &call))
         {
             return column.id;
         }
         let column = self.new_column_at(level, name, call.ty);
         let id = column.id;
+        if name == "array_agg" {
+            self.set_domain(
+                id,
+                self.common_domain(call.args.iter()).and_then(crate::types::array_of),
+            );
+        }
         self.scopes[level].aggregates.push((column, call));
         id
     }
@@ -322,6 +334,22 @@ impl Binder<'_> {
         if function.null_treatment.is_some() {
             return Err(SqlError::unsupported("RESPECT NULLS or IGNORE NULLS").at(position));
         }
+        if !function.within_group.is_empty() {
+            let error = match is_ordered_set(name) {
+                true => SqlError::new(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    format!("OVER is not supported for ordered-set aggregate {name}"),
+                ),
+                false => SqlError::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("{name} is not an ordered-set aggregate, so it cannot have WITHIN GROUP"),
+                ),
+            };
+            return Err(error.at(position));
+        }
+        if list.args.is_empty() {
+            require_star(name, position)?;
+        }
         let call: CallArgs = self.bind_call_args(function)?;
         let choice = self.resolve_function(name, call, position, |candidate| usable(candidate.kind))?;
         let FunctionChoice::Function {
@@ -334,6 +362,9 @@ impl Binder<'_> {
                 SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function {name} does not exist")).at(position),
             );
         };
+        if chosen.kind == FunctionKind::Aggregate {
+            self.check_within_group(chosen, &args, 0, position)?;
+        }
         let filter = match &function.filter {
             None => None,
             Some(_) if chosen.kind == FunctionKind::Window => {
@@ -368,7 +399,8 @@ impl Binder<'_> {
             )
             .at(position));
         }
-        let scope = self.scope();
+        let level = self.level_of(&args).unwrap_or(self.level());
+        let scope = &self.scopes[level];
         if !scope.context.allows_aggregates() {
             let clause = scope.context.clause();
             return Err(SqlError::new(
@@ -377,13 +409,29 @@ impl Binder<'_> {
             )
             .at(position));
         }
-        let column = self.new_column("grouping", Type::INT4);
-        let id = column.id;
-        self.scope().groupings.push((column, args, position));
+        let is_same = |known: &[Expr]| known.len() == args.len() && known.iter().zip(&args).all(|(a, b)| same(a, b));
+        let id = match scope.groupings.iter().find(|(_, known, _)| is_same(known)) {
+            Some((column, ..)) => column.id,
+            None => {
+                let column = self.new_column_at(level, "grouping", Type::INT4);
+                let id = column.id;
+                self.scopes[level].groupings.push((column, args, position));
+                id
+            }
+        };
         Ok(Expr {
             kind: ExprKind::Column(id),
             ty: Type::INT4,
             position,
         })
     }
+}
+
+/// 42809 for `count()`.
+fn require_star(name: &str, position: Option<u32>) -> SqlResult<()> {
+    if name != "count" {
+        return Ok(());
+    }
+    let message = format!("{name}(*) must be used to call a parameterless aggregate function");
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(position))
 }

@@ -2,11 +2,12 @@
 
 use sqlparser::ast as sql;
 use sqlparser::ast::Spanned;
+use storage::Datum;
 
 use crate::bind::Binder;
-use crate::bind::coerce::{can_coerce, is_row};
+use crate::bind::coerce::{can_coerce, is_row, literal};
 use crate::bound::{Expr, ExprKind, Subscript};
-use crate::functions::CastContext;
+use crate::functions::{self, CastContext};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -14,6 +15,35 @@ impl Binder<'_> {
     /// `ARRAY[…]`; `target` is the array type of a cast around it.
     pub(super) fn bind_array(&mut self, array: &sql::Array, target: Option<Type>) -> SqlResult<Expr> {
         self.bind_array_at(array, target, None)
+    }
+
+    /// `ARRAY[…]::oidvector`: the elements are read as the vector's text, which refuses a NULL among them.
+    pub(super) fn bind_vector(&mut self, array: &sql::Array, ty: Type, element: u32) -> SqlResult<Expr> {
+        let bound = self.bind_array(array, types::array_of(element).map(Type::new))?;
+        let position = bound.position;
+        let is_null = |element: &Expr| matches!(element.kind, ExprKind::Literal(Datum::Null));
+        let is_valid = matches!(&bound.kind, ExprKind::Array { elements, nested: false }
+            if !elements.is_empty() && !elements.iter().any(is_null));
+        if !is_valid {
+            let message = format!("array is not a valid {}", self.type_name(ty));
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        let overloads = functions::by_name("array_to_string").iter();
+        let function = overloads.copied().find(|function| function.args.len() == 3);
+        let text = |text: &str| literal(Datum::text(text), Type::TEXT);
+        let kind = ExprKind::Call {
+            function: function.expect("array_to_string has a form with a text for NULL"),
+            args: vec![bound, text(" "), text("NULL")],
+        };
+        self.cast_to(
+            Expr {
+                kind,
+                ty: Type::TEXT,
+                position,
+            },
+            ty,
+            |_| None,
+        )
     }
 
     fn array_position(&self, array: &sql::Array, parent: Option<u32>) -> Option<u32> {
@@ -159,7 +189,10 @@ impl Binder<'_> {
             });
         }
         let ty = if slice {
-            base.ty
+            // A slice of a vector is an ordinary array.
+            types::vector_element(base.ty.oid)
+                .and_then(types::array_of)
+                .map_or(base.ty, Type::new)
         } else {
             Type::with_modifier(element, base.ty.modifier)
         };

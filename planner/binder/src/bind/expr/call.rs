@@ -62,10 +62,14 @@ impl Binder<'_> {
                 name: name.value.clone(),
                 position,
             }),
-            // The one function of information_schema that clients call.
+            [_, name] if crate::stored::routine_of(&function.name).is_some() => Ok(CallName {
+                name: name.value.clone(),
+                position,
+            }),
+            // The functions of information_schema are told by their prefix.
             [schema, name]
                 if schema.value == "pg_catalog"
-                    || (schema.value == "information_schema" && name.value == "_pg_expandarray") =>
+                    || (schema.value == "information_schema" && name.value.starts_with("_pg_")) =>
             {
                 Ok(CallName {
                     name: name.value.clone(),
@@ -171,6 +175,9 @@ impl Binder<'_> {
         if let Some(over) = &function.over {
             return self.bind_window_call(name, function, over, position);
         }
+        if is_aggregate && plain_args(function).is_ok_and(|args| !args.is_empty()) {
+            return self.bind_aggregate(name, function, position);
+        }
         if is_window {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -195,7 +202,22 @@ impl Binder<'_> {
             // The one function that looks at a literal before it is given a type.
             return Ok(crate::bind::coerce::literal(Datum::Oid(oid::UNKNOWN), Type::REGTYPE));
         }
-        match self.resolve_function(name, call, position, |_| true)? {
+        // `name(row)` also means `(row).name`.
+        let has_field = |row: &Expr| {
+            self.fields_of(row.ty)
+                .is_some_and(|fields| fields.iter().any(|(field, _)| field == name))
+        };
+        let row = match call.args.as_slice() {
+            [row] if function.name.0.len() == 1 && has_field(row) => Some(row.clone()),
+            _ => None,
+        };
+        let choice = match (self.resolve_function(name, call, position, |_| true), row) {
+            (Err(error), Some(row)) if error.code() == SqlState::UNDEFINED_FUNCTION => {
+                return self.field(row, name, position);
+            }
+            (choice, _) => choice?,
+        };
+        match choice {
             FunctionChoice::Cast(ty) => {
                 let mut args = self.bind_call_args(function)?.args;
                 match args.pop() {
@@ -209,11 +231,11 @@ impl Binder<'_> {
             FunctionChoice::Function { function, args, ty } if function.kind == FunctionKind::Set => {
                 self.bind_set_call(function, args, ty, position)
             }
-            FunctionChoice::Function { function, args, ty } => Ok(Expr {
+            FunctionChoice::Function { function, args, ty } => Ok(self.name_domain(Expr {
                 kind: ExprKind::Call { function, args },
                 ty,
                 position,
-            }),
+            })),
         }
     }
 
@@ -266,6 +288,7 @@ impl Binder<'_> {
             names: vec![],
             variadic: false,
             schema: call_schema(function),
+            routine: crate::stored::routine_of(&function.name),
         };
         let FunctionArguments::List(list) = &function.args else {
             return Ok(call);
@@ -310,7 +333,14 @@ impl Binder<'_> {
                 FunctionArgExpr::Expr(sql::Expr::CompoundFieldAccess { root, access_chain }) => {
                     call.args.push(self.bind_access_arg(root, access_chain)?);
                 }
-                FunctionArgExpr::Expr(expr) => call.args.push(self.bind_expr(expr)?),
+                FunctionArgExpr::Expr(expr) => {
+                    let bound = self.bind_expr(expr)?;
+                    // JDBC passes the result of `{? = call f(?)}` as one more parameter, of type void.
+                    let is_void = matches!(bound.kind, ExprKind::Parameter(_)) && bound.ty == Type::VOID;
+                    if !is_void || !call.names.is_empty() {
+                        call.args.push(bound);
+                    }
+                }
                 FunctionArgExpr::QualifiedWildcard(name) => {
                     let parts: Vec<sql::Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
                     call.args.push(self.bind_row_of(&parts)?);
@@ -356,7 +386,7 @@ fn call_schema(function: &sql::Function) -> Option<String> {
 }
 
 /// The arguments of a call that takes plain expressions only.
-pub(super) fn plain_args(function: &sql::Function) -> SqlResult<Vec<&sql::Expr>> {
+pub(in crate::bind) fn plain_args(function: &sql::Function) -> SqlResult<Vec<&sql::Expr>> {
     let FunctionArguments::List(list) = &function.args else {
         return Ok(vec![]);
     };

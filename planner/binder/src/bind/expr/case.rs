@@ -40,7 +40,10 @@ impl Binder<'_> {
                 }
                 Some(operand) => {
                     let value = self.bind_expr(operand)?;
-                    let value = self.unknown_to_text(value)?;
+                    let mut value = self.unknown_to_text(value)?;
+                    if value.is_volatile() {
+                        value.position = Expr::CASE_OPERAND;
+                    }
                     let condition = self.bind_expr(&when.condition)?;
                     let start = condition.position;
                     let equal =

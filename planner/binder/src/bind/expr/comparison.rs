@@ -22,6 +22,21 @@ impl Binder<'_> {
     /// `left IS [NOT] DISTINCT FROM right` of bound operands.
     pub(super) fn distinct(&mut self, left: Expr, right: Expr, negated: bool, after: Option<u32>) -> SqlResult<Expr> {
         let position = left.position;
+        // Comparing with NULL needs no operator, so it works for json too.
+        let is_null = right.ty.oid == oid::UNKNOWN && matches!(right.kind, ExprKind::Literal(storage::Datum::Null));
+        if is_null && matches!(left.ty.oid, oid::JSON | oid::JSONPATH) {
+            let operand = Box::new(left);
+            let kind = if negated {
+                ExprKind::IsNull(operand)
+            } else {
+                ExprKind::IsNotNull(operand)
+            };
+            return Ok(Expr {
+                kind,
+                ty: Type::BOOL,
+                position,
+            });
+        }
         let (equal, left, right) = self.equality(left, right, |binder| binder.find_after(after, &["is"]))?;
         let kind = ExprKind::IsDistinct {
             equal,

@@ -29,6 +29,7 @@ impl Binder<'_> {
         while let Some((first, tail)) = rest.split_first() {
             match first {
                 AccessExpr::Dot(sql::Expr::Identifier(field)) => {
+                    self.mean_field(field, base.ty);
                     base = self.field(base, &field.value, self.at(field.span))?;
                     rest = tail;
                 }
@@ -84,7 +85,7 @@ impl Binder<'_> {
         }
         // `x.f` also means `f(x)`.
         if is_row(base.ty.oid)
-            && let Some(call) = self.try_call(name, vec![base.clone()], position)?
+            && let Some(call) = self.try_row_call(name, base.clone(), position)?
         {
             return Ok(call);
         }
@@ -137,11 +138,8 @@ impl Binder<'_> {
         name: &str,
         position: Option<u32>,
     ) -> SqlResult<Option<Expr>> {
-        if crate::functions::by_name(name).is_empty() {
-            return Ok(None);
-        }
         let row = self.whole_row(found, position)?;
-        self.try_call(name, vec![row], position)
+        self.try_row_call(name, row, position)
     }
 }
 

@@ -38,6 +38,8 @@ pub(in crate::bind) struct CallArgs {
     pub variadic: bool,
     /// Schema the function's name was written with; `pg_catalog` for all that are built in.
     pub schema: Option<String>,
+    /// The user's function that a stored call was resolved to.
+    pub routine: Option<u32>,
 }
 
 /// How a candidate is called.
@@ -63,7 +65,18 @@ impl Binder<'_> {
         wanted: impl Fn(&Function) -> bool,
     ) -> SqlResult<FunctionChoice> {
         let inputs: Vec<u32> = call.args.iter().map(|arg| arg.ty.oid).collect();
-        let functions = self.functions_named(name, call.schema.as_deref());
+        if let Some(schema) = call
+            .schema
+            .as_deref()
+            .filter(|schema| *schema != PG_CATALOG && call.routine.is_none())
+        {
+            self.check_schema_of_call(schema, position)?;
+        }
+        let functions = match call.routine {
+            Some(id) => self.catalog.routine_function(id).into_iter().collect(),
+            None => self.functions_named(name, call.schema.as_deref()),
+        };
+        let open = position.filter(|_| call.routine.is_none() && call.schema.as_deref() != Some(PG_CATALOG));
         let candidates = candidates(&functions, &call, &inputs, &wanted);
         let exact = candidates
             .iter()
@@ -74,6 +87,7 @@ impl Binder<'_> {
             Some(exact) => Ok(exact),
             None => {
                 if let Some(ty) = self.cast_by_name(name, &call) {
+                    self.mean_call(open, None);
                     return Ok(FunctionChoice::Cast(ty));
                 }
                 candidate::choose(&inputs, &candidates)
@@ -81,16 +95,17 @@ impl Binder<'_> {
         };
         if let Ok(candidate) = &chosen
             && let Some(routine) = self.catalog.routines.get(&candidate.target.function.oid)
-            && !self.catalog.may(
-                self.catalog.role_id(&self.session.current_user()),
-                routine.guarded(),
-                acl::EXECUTE,
-            )
+            && !self
+                .catalog
+                .may(self.session.current_user_oid(), routine.guarded(), acl::EXECUTE)
         {
             return Err(acl::denied("function", &routine.name));
         }
         match chosen {
-            Ok(candidate) => self.convert_arguments(candidate, call, position),
+            Ok(candidate) => {
+                self.mean_call(open, Some(candidate.target.function));
+                self.convert_arguments(candidate, call, position)
+            }
             Err(no) => Err(self.no_function(name, &call, no, position)),
         }
     }
@@ -156,7 +171,8 @@ impl Binder<'_> {
         for (i, (arg, &ty)) in call.args.into_iter().zip(&arg_types).enumerate() {
             let mut converted = self.coerce_implicit(arg, Type::new(ty))?;
             if call.variadic && i == last && function.args.last() == Some(&oid::ANY) {
-                converted.ty = Type::variadic_list(converted.ty.oid);
+                let list = Type::variadic_list(converted.ty.oid);
+                converted = converted.relabelled(list);
             }
             args.push(converted);
         }
@@ -248,14 +264,9 @@ impl Binder<'_> {
             .enumerate()
             .map(|(i, arg)| {
                 let ty = self.type_name(arg.ty);
-                let prefix = if call.variadic && i + 1 == call.args.len() {
-                    "VARIADIC "
-                } else {
-                    ""
-                };
                 match i.checked_sub(positional).and_then(|i| call.names.get(i)) {
                     Some(name) => format!("{name} => {ty}"),
-                    None => format!("{prefix}{ty}"),
+                    None => ty,
                 }
             })
             .collect();
@@ -293,6 +304,7 @@ impl Binder<'_> {
             names: vec![],
             variadic: false,
             schema: Some(PG_CATALOG.to_owned()),
+            routine: None,
         };
         match self.resolve_function(name, call, position, |function| function.kind == FunctionKind::Scalar)? {
             FunctionChoice::Function { function, args, ty } => Ok(Expr {
@@ -308,19 +320,37 @@ impl Binder<'_> {
         }
     }
 
-    /// As [`Self::call_function`] where a missing function is no error.
-    pub(super) fn try_call(&mut self, name: &str, args: Vec<Expr>, position: Option<u32>) -> SqlResult<Option<Expr>> {
-        let inputs: Vec<u32> = args.iter().map(|arg| arg.ty.oid).collect();
-        let fits = functions::by_name(name).iter().any(|function| {
-            function.kind == FunctionKind::Scalar
-                && function.args.len() == inputs.len()
-                && coerce::can_coerce_all(&inputs, function.args)
-        });
-        if fits {
-            self.call_function(name, args, position).map(Some)
-        } else {
-            Ok(None)
+    /// `row.name` as the call `name(row)`; `None` if there is no such function.
+    pub(super) fn try_row_call(&mut self, name: &str, row: Expr, position: Option<u32>) -> SqlResult<Option<Expr>> {
+        let takes_row = |function: &Function| match function.args {
+            [parameter] if function.kind == FunctionKind::Scalar => {
+                let is_other_row = coerce::is_row(*parameter) && ![row.ty.oid, oid::RECORD].contains(parameter);
+                !is_other_row && coerce::can_coerce_all(&[row.ty.oid], function.args)
+            }
+            _ => false,
+        };
+        if !self
+            .functions_named(name, None)
+            .iter()
+            .any(|function| takes_row(function))
+        {
+            return Ok(None);
         }
+        let call = CallArgs {
+            args: vec![row.clone()],
+            names: vec![],
+            variadic: false,
+            schema: None,
+            routine: None,
+        };
+        Ok(match self.resolve_function(name, call, position, takes_row)? {
+            FunctionChoice::Function { function, args, ty } => Some(Expr {
+                kind: ExprKind::Call { function, args },
+                ty,
+                position,
+            }),
+            FunctionChoice::Cast(_) => None,
+        })
     }
 }
 
@@ -356,7 +386,9 @@ fn candidates(
         }
         let count = function.args.len();
         let expandable = function.variadic && !call.variadic && count > 0;
-        if inputs.len() == count && !(expandable && function.args[count - 1] == oid::ANY) {
+        // An array is taken for the whole list without VARIADIC only where it could not be an element.
+        let is_element = || coerce::can_coerce_all(inputs, &expanded(function, count).args);
+        if inputs.len() == count && !(expandable && is_element()) {
             let target = Target {
                 function,
                 gathered: 0,
@@ -422,6 +454,7 @@ fn argument_names(function: &Function) -> &'static [&'static str] {
     match function.name {
         "make_interval" => &["years", "months", "weeks", "days", "hours", "mins", "secs"],
         "make_date" => &["year", "month", "day"],
+        "pg_stat_statements_reset" => &["userid", "dbid", "queryid"],
         "make_time" => &["hour", "min", "sec"],
         "make_timestamp" => &["year", "month", "mday", "hour", "min", "sec"],
         "make_timestamptz" => &["year", "month", "mday", "hour", "min", "sec", "timezone"],

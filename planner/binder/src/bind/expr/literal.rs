@@ -61,6 +61,7 @@ impl Binder<'_> {
                 SqlError::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter {name}")).at(position),
             );
         }
+        self.row_parameters.remove(&(number - 1));
         let ty = self.parameter(number - 1).unwrap_or(Type::UNKNOWN);
         Ok(Expr {
             kind: ExprKind::Parameter(number - 1),
@@ -105,6 +106,9 @@ impl Binder<'_> {
             let bound = self.apply_modifier(bound, ty, true);
             return Ok(crate::domain::checked(bound, domain));
         }
+        if let Some((array, element)) = as_array(operand).zip(types::vector_element(ty.oid)) {
+            return Ok(crate::domain::checked(self.bind_vector(array, ty, element)?, domain));
+        }
         let bound = self.bind_expr(operand)?;
         let start = self.at(operand.span());
         let cast = self.cast_to(bound, ty, |binder| {
@@ -112,6 +116,7 @@ impl Binder<'_> {
                 .find_after(start, &["::"])
                 .or_else(|| binder.find_before(start, "cast"))
         })?;
+        self.note_cast(&cast, domain);
         Ok(crate::domain::checked(cast, domain))
     }
 

@@ -13,7 +13,7 @@ mod row;
 mod special;
 mod subquery;
 
-pub(super) use call::CallName;
+pub(super) use call::{CallName, plain_args};
 pub(super) use field::take_field;
 pub(super) use function::FunctionChoice;
 pub(super) use row::{RowItem, ends_in_star, row_items};
@@ -232,7 +232,10 @@ impl Binder<'_> {
         };
         match self.find_relation(schema, &name.value, position)? {
             Some(found) => self.whole_row(found, position),
-            None => Err(self.missing_relation(schema, &name.value, position)),
+            None => {
+                let argument = self.composite_argument(schema, &name.value, position);
+                argument.ok_or_else(|| self.missing_relation(schema, &name.value, position))
+            }
         }
     }
 
@@ -292,5 +295,34 @@ fn as_subquery(expr: &sql::Expr) -> Option<&sql::Query> {
         sql::Expr::Subquery(query) => Some(query),
         sql::Expr::Nested(inner) => as_subquery(inner),
         _ => None,
+    }
+}
+
+/// An expression without the parentheses around it.
+pub(super) fn unparenthesized(mut expr: &sql::Expr) -> &sql::Expr {
+    while let sql::Expr::Nested(inner) = expr {
+        expr = inner;
+    }
+    expr
+}
+
+/// The digits of a number under any minus signs and parentheses, and whether the signs make it negative.
+pub(super) fn signed_number(mut expr: &sql::Expr) -> Option<(&str, bool)> {
+    let mut is_negative = false;
+    loop {
+        match unparenthesized(expr) {
+            sql::Expr::UnaryOp {
+                op: sql::UnaryOperator::Minus,
+                expr: operand,
+            } => {
+                is_negative = !is_negative;
+                expr = operand;
+            }
+            sql::Expr::Value(sql::ValueWithSpan {
+                value: sql::Value::Number(text, _),
+                ..
+            }) => return Some((text, is_negative)),
+            _ => return None,
+        }
     }
 }

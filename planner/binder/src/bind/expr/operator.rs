@@ -84,9 +84,12 @@ impl Binder<'_> {
             }
             UnaryOperator::Minus => {
                 // The sign belongs to the number: -2147483648 is an integer.
-                if let Some((text, span)) = number_text(operand) {
-                    let position = self.at(span).map(|at| self.find_before(Some(at), "-").unwrap_or(at));
-                    return self.bind_number(&format!("-{text}"), position);
+                if let Some((text, is_negative)) = super::signed_number(operand) {
+                    let position = self
+                        .start(operand)
+                        .map(|at| self.find_before(Some(at), "-").unwrap_or(at));
+                    let sign = if is_negative { "" } else { "-" };
+                    return self.bind_number(&format!("{sign}{text}"), position);
                 }
                 "-"
             }
@@ -389,17 +392,5 @@ pub(super) fn spellings(name: &str) -> Vec<&str> {
         "~~*" => vec!["~~*", "ilike"],
         "!~~*" => vec!["!~~*", "not"],
         other => vec![other, "operator"],
-    }
-}
-
-/// The digits of a number literal behind parentheses.
-fn number_text(expr: &sql::Expr) -> Option<(&str, sqlparser::tokenizer::Span)> {
-    match expr {
-        sql::Expr::Value(sql::ValueWithSpan {
-            value: sql::Value::Number(text, _),
-            span,
-        }) => Some((text, *span)),
-        sql::Expr::Nested(inner) => number_text(inner),
-        _ => None,
     }
 }

@@ -64,12 +64,20 @@ impl Binder<'_> {
         chain: &[sql::AccessExpr],
     ) -> SqlResult<Vec<(String, Expr)>> {
         let position = self.start(root);
-        let chain = &chain[..chain.len() - 1];
+        let (star, chain) = (chain.last(), &chain[..chain.len() - 1]);
         let base = if chain.is_empty() {
             self.bind_expr(root)?
         } else {
             self.bind_access(root, chain)?
         };
+        if let Some(fields) = self.fields_of(base.ty) {
+            self.mean_fields(star, &fields);
+        }
+        self.expand_row(base, position)
+    }
+
+    /// The fields of a row, with their names.
+    pub(in crate::bind) fn expand_row(&mut self, base: Expr, position: Option<u32>) -> SqlResult<Vec<(String, Expr)>> {
         let Some(fields) = self.fields_of(base.ty) else {
             let (code, message) = if crate::bind::coerce::is_row(base.ty.oid) {
                 (
@@ -98,16 +106,30 @@ impl Binder<'_> {
         self.make_row(fields, position)
     }
 
-    /// A row of bound fields; what is unknown becomes text.
+    /// A row of bound fields; what is unknown counts as text unless the row is cast to a composite type.
     pub(in crate::bind) fn make_row(&mut self, fields: Vec<Expr>, position: Option<u32>) -> SqlResult<Expr> {
         let fields = fields
             .into_iter()
-            .map(|field| self.unknown_to_text(field))
+            .map(|field| match field.kind {
+                ExprKind::Literal(_) => Ok(field),
+                ExprKind::Parameter(index) if self.parameter(index).is_none() => {
+                    self.row_parameters.insert(index);
+                    self.unknown_to_text(field)
+                }
+                _ => self.unknown_to_text(field),
+            })
             .collect::<SqlResult<Vec<Expr>>>()?;
         let shape = fields
             .iter()
             .enumerate()
-            .map(|(i, field)| (format!("f{}", i + 1), field.ty))
+            .map(|(i, field)| {
+                let ty = if field.ty.oid == oid::UNKNOWN {
+                    Type::TEXT
+                } else {
+                    field.ty
+                };
+                (format!("f{}", i + 1), ty)
+            })
             .collect();
         Ok(Expr {
             kind: ExprKind::Row(fields),
@@ -120,7 +142,7 @@ impl Binder<'_> {
     pub(in crate::bind) fn bind_row_items(&mut self, items: &[RowItem<'_>]) -> SqlResult<Vec<Expr>> {
         let mut fields = Vec::with_capacity(items.len());
         for item in items {
-            match item {
+            match *item {
                 RowItem::Expr(sql::Expr::CompoundFieldAccess { root, access_chain }) if ends_in_star(access_chain) => {
                     fields.extend(
                         self.bind_row_star(root, access_chain)?
@@ -128,15 +150,19 @@ impl Binder<'_> {
                             .map(|(_, field)| field),
                     );
                 }
-                RowItem::Expr(expr) => fields.push(self.bind_expr(expr)?),
-                RowItem::Star(name) => {
+                RowItem::Star(name) | RowItem::Expr(sql::Expr::QualifiedWildcard(name, _)) => {
                     let parts: Vec<sql::Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
                     let row = self.bind_row_of(&parts)?;
+                    self.mean_row_star(&parts);
                     match row.kind {
                         ExprKind::Row(columns) => fields.extend(columns),
-                        kind => fields.push(Expr { kind, ..row }),
+                        _ if self.fields_of(row.ty).is_some() => {
+                            fields.extend(self.expand_row(row, None)?.into_iter().map(|(_, field)| field));
+                        }
+                        _ => fields.push(row),
                     }
                 }
+                RowItem::Expr(expr) => fields.push(self.bind_expr(expr)?),
             }
         }
         Ok(fields)

@@ -6,8 +6,7 @@ use storage::Datum;
 use crate::bind::Binder;
 use crate::bind::coerce::literal;
 use crate::bound::Expr;
-use crate::functions::CastContext;
-use crate::types::{self, oid};
+use crate::types;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// Collations that order by bytes, as everything here does.
@@ -146,7 +145,7 @@ impl Binder<'_> {
         Ok(operand)
     }
 
-    /// CURRENT_DATE and its like are now() in another type.
+    /// CURRENT_DATE and its like are functions of their names.
     pub(super) fn bind_current_time(
         &mut self,
         name: &str,
@@ -166,17 +165,10 @@ impl Binder<'_> {
             },
         };
         let precision: i32 = precision.min(types::modifier::SECONDS_PRECISION_MAX);
-        let target = match name {
-            "current_date" => oid::DATE,
-            "current_time" => oid::TIMETZ,
-            "current_timestamp" => oid::TIMESTAMPTZ,
-            "localtime" => oid::TIME,
-            _ => oid::TIMESTAMP,
-        };
-        let now = self.call_function("now", vec![], position)?;
-        let target = Type::with_modifier(target, precision);
-        let converted = self.coerce_type(now, target, CastContext::Explicit)?;
-        Ok(self.apply_modifier(converted, target, true))
+        let args = (precision >= 0).then(|| literal(Datum::Int4(precision), Type::INT4));
+        let mut now = self.call_function(name, args.into_iter().collect(), position)?;
+        now.ty.modifier = precision;
+        Ok(now)
     }
 
     pub(super) fn bind_is_normalized(

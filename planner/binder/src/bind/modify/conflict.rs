@@ -4,6 +4,7 @@ use sqlparser::ast as sql;
 use sqlparser::ast::{ObjectNamePart, OnConflictAction};
 
 use super::Target;
+use super::implication::implies;
 use crate::bind::Binder;
 use crate::bind::context::Context;
 use crate::bind::same::same;
@@ -84,7 +85,13 @@ impl Binder<'_> {
                 ConstraintKind::Check { .. } | ConstraintKind::Foreign { .. } => None,
             });
             return match (found, index) {
-                (_, Some(index)) => Ok(vec![index]),
+                (_, Some(index)) => {
+                    let mut indexes = target.table.indexes.iter();
+                    match indexes.any(|own| own.id == index && self.catalog.is_valid_index(&target.table, own)) {
+                        true => Ok(vec![index]),
+                        false => Err(no_arbiter()),
+                    }
+                }
                 (Some(_), None) => Err(SqlError::new(
                     SqlState::WRONG_OBJECT_TYPE,
                     "constraint in ON CONFLICT clause has no associated index",
@@ -153,7 +160,7 @@ impl Binder<'_> {
             .table
             .indexes
             .iter()
-            .filter(|index| index.unique || index.primary);
+            .filter(|index| index.unique && self.catalog.is_valid_index(&target.table, index));
         for index in candidates.cloned().collect::<Vec<Index>>() {
             if self.index_has_keys(target, existing, &index, &bound)?
                 && self.predicate_fits(target, existing, &index, predicate.as_ref())?
@@ -162,10 +169,7 @@ impl Binder<'_> {
             }
         }
         if arbiters.is_empty() {
-            return Err(SqlError::new(
-                SqlState::INVALID_COLUMN_REFERENCE,
-                "there is no unique or exclusion constraint matching the ON CONFLICT specification",
-            ));
+            return Err(no_arbiter());
         }
         Ok(arbiters)
     }
@@ -210,7 +214,7 @@ impl Binder<'_> {
         Ok(index_keys.len() == keys.len() && keys.iter().all(|key| index_keys.iter().any(|other| same(key, other))))
     }
 
-    /// A partial index arbitrates only if the clause's predicate is its own, or has it among its conjuncts.
+    /// A partial index arbitrates only if the clause's predicate implies its own.
     fn predicate_fits(
         &mut self,
         target: &Target,
@@ -221,9 +225,7 @@ impl Binder<'_> {
         let Some(text) = &index.predicate else { return Ok(true) };
         let Some(predicate) = predicate else { return Ok(false) };
         let own = self.bind_stored(target, existing, text)?;
-        let own = conjuncts(&own);
-        let given = conjuncts(predicate);
-        Ok(own.iter().all(|part| given.iter().any(|other| same(part, other))))
+        Ok(implies(predicate, &own, self.session))
     }
 
     /// A stored expression over the table's existing row.
@@ -250,9 +252,9 @@ impl Binder<'_> {
     }
 }
 
-fn conjuncts(expr: &Expr) -> Vec<&Expr> {
-    match &expr.kind {
-        ExprKind::And(parts) => parts.iter().collect(),
-        _ => vec![expr],
-    }
+fn no_arbiter() -> SqlError {
+    SqlError::new(
+        SqlState::INVALID_COLUMN_REFERENCE,
+        "there is no unique or exclusion constraint matching the ON CONFLICT specification",
+    )
 }

@@ -5,7 +5,6 @@ use sqlparser::ast as sql;
 use super::{modify, named_table};
 use crate::bind::Binder;
 use crate::bound::{Modify, ModifyKind};
-use crate::catalog::acl;
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Binder<'_> {
@@ -31,9 +30,6 @@ impl Binder<'_> {
         let (scan, rel) = self.change_from(&mut target, delete.using.as_deref().unwrap_or_default())?;
         let source = self.change_where(&target, scan.0, rel, scan.1, delete.selection.as_ref())?;
         let (row_columns, table_oid, _) = self.show_new_row(&target)?;
-        if delete.returning.is_some() {
-            self.need(&target.named, acl::SELECT);
-        }
         let returning = self.bind_returning(delete.returning.as_ref())?;
         let kind = ModifyKind::Delete {
             source: source.rel,

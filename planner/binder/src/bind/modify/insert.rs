@@ -7,6 +7,8 @@ use super::through::NOT_A_COLUMN;
 use super::{Target, is_default, modify, null_of};
 use crate::bind::Binder;
 use crate::bind::context::Context;
+use crate::bind::projection::project;
+use crate::bind::srf::project_sets;
 use crate::bound::{Expr, ExprKind, Modify, ModifyKind, OutputColumn, Query, Rel};
 use crate::catalog::Identity;
 use crate::catalog::acl;
@@ -48,18 +50,34 @@ impl Binder<'_> {
                 }
             }
             Some(query) => match plain_values(query) {
-                Some(values) => self.insert_values(&target, values, &mut columns, explicit, overriding)?,
+                Some(values) => {
+                    let context = if values.rows.len() == 1 {
+                        Context::InsertRow
+                    } else {
+                        Context::Values
+                    };
+                    let query = self.insert_values(&target, (values, context), &mut columns, explicit, overriding)?;
+                    self.expand_sets(query)
+                }
                 None => self.insert_query(&target, query, &mut columns, explicit, overriding)?,
             },
         };
         let targets: Vec<u16> = columns.iter().map(|column| column.position).collect();
         let defaults = self.missing_defaults(target.defaults(), &targets)?;
-        let row = self.row_item(&target, &target.alias.clone())?;
+        let mut row = self.row_item(&target, &target.alias.clone())?;
+        let xmax = self
+            .new_column_of(Some(&target.alias), "xmax", Type::new(oid::XID), (0, 0))
+            .id;
+        row.item.xmax = Some(xmax);
         let on_conflict = match &insert.on {
             None => None,
             Some(sql::OnInsert::OnConflict(conflict)) => {
                 if matches!(conflict.action, sql::OnConflictAction::DoUpdate(_)) {
-                    self.need(&target.named, acl::SELECT | acl::UPDATE);
+                    self.needs.extend(self.needs_of_target(&target, acl::UPDATE));
+                }
+                // An arbiter tells which values exist.
+                if conflict.conflict_target.is_some() {
+                    self.needs.extend(self.needs_of_target(&target, acl::SELECT));
                 }
                 Some(self.bind_conflict(&target, conflict)?)
             }
@@ -76,9 +94,6 @@ impl Binder<'_> {
         hidden.retain(|other| other.name.as_deref() == Some("excluded"));
         hidden.insert(0, row.item);
         self.scope().items = hidden;
-        if insert.returning.is_some() {
-            self.need(&target.named, acl::SELECT);
-        }
         let mut returning = self.bind_returning(insert.returning.as_ref())?;
         let (check_options, demanded) = self.check_options(&target, row.quals);
         returning.extend(demanded);
@@ -89,6 +104,7 @@ impl Binder<'_> {
             on_conflict,
         };
         let mut modify = modify(&target, kind, row.ids, row.table_oid);
+        modify.xmax = Some(xmax);
         modify.returning = returning;
         modify.check_options = check_options;
         Ok(modify)
@@ -151,7 +167,7 @@ impl Binder<'_> {
     pub(super) fn insert_values(
         &mut self,
         target: &Target,
-        values: &sql::Values,
+        (values, context): (&sql::Values, Context),
         columns: &mut Vec<Place<'_>>,
         explicit: bool,
         overriding: Overriding,
@@ -189,7 +205,7 @@ impl Binder<'_> {
                     continue;
                 }
                 given[index] = true;
-                bound.push(self.bind_in(Context::Values, expr)?);
+                bound.push(self.bind_in(context, expr)?);
             }
             rows.push(self.place_values(columns, bound)?);
         }
@@ -209,6 +225,19 @@ impl Binder<'_> {
         };
         drop_columns(&mut query, columns, &dropped);
         Ok(query)
+    }
+
+    /// Turns a row with set-returning calls into a row for each of their results.
+    fn expand_sets(&mut self, mut query: Query) -> Query {
+        let sets = std::mem::take(&mut self.scope().sets);
+        if !sets.is_empty()
+            && let Rel::Values { rows, columns } = &mut query.rel
+            && let Some(row) = rows.pop()
+        {
+            let columns = columns.iter().cloned().zip(row).collect();
+            query.rel = project(project_sets(Rel::OneRow, sets), columns);
+        }
+        query
     }
 
     /// Rows of a query.

@@ -42,7 +42,8 @@ impl Binder<'_> {
             )
             .detail("The name is used both as MERGE target table and data source."));
         }
-        let (mut scan, item) = self.make_scan(&target.table, &target.alias, target.aliased);
+        let (mut scan, mut item) = self.make_scan(&target.table, &target.alias, target.aliased);
+        item.needs_if_read = self.needs_of_target(&target, acl::SELECT);
         scan.members = self.members_of(&target.table, target.is_only)?;
         let source_oid = scan.table_oid.filter(|_| scan.members.is_some());
         let row_key = scan.row_key.unwrap_or(ColumnId(0));
@@ -61,13 +62,12 @@ impl Binder<'_> {
         self.scope().items[0] = item.clone();
         let on = self.bind_condition(Context::JoinOn, &merge.on, "JOIN/ON")?;
         let mut actions = Vec::with_capacity(merge.clauses.len());
-        self.need(&target.named, acl::SELECT);
         for clause in &merge.clauses {
             let wanted = match clause.action {
                 sql::MergeAction::Insert(_) => acl::INSERT,
                 sql::MergeAction::Update { .. } => acl::UPDATE,
                 sql::MergeAction::Delete { .. } => acl::DELETE,
-                sql::MergeAction::DoNothing { .. } => 0,
+                sql::MergeAction::DoNothing { .. } => acl::SELECT,
             };
             self.need(&target.named, wanted);
             let matched = clause.clause_kind == sql::MergeClauseKind::Matched;
@@ -149,7 +149,13 @@ impl Binder<'_> {
             columns.clear();
             vec![]
         } else {
-            let query = self.insert_values(target, given, &mut columns, !names.is_empty(), overriding)?;
+            let query = self.insert_values(
+                target,
+                (given, Context::Values),
+                &mut columns,
+                !names.is_empty(),
+                overriding,
+            )?;
             match query.rel {
                 Rel::Values { mut rows, .. } => rows.pop().unwrap_or_default(),
                 _ => vec![],

@@ -3,6 +3,7 @@
 mod assign;
 mod conflict;
 mod delete;
+mod implication;
 mod insert;
 mod merge;
 mod through;
@@ -15,6 +16,7 @@ use sqlparser::ast::Spanned;
 
 use crate::bind::Binder;
 use crate::bind::context::Context;
+use crate::bind::permission::Need;
 use crate::bind::scope::Item;
 use crate::bound::{ColumnId, Expr, ExprKind, Modify, OutputColumn, Query, Rel};
 use crate::catalog::{Column, Relation, RelationKind, acl};
@@ -120,7 +122,7 @@ impl Binder<'_> {
                     target.aliased = true;
                 }
                 target.is_only |= is_only;
-                self.need_through(&table, &target.table, wanted);
+                self.needs.extend(target.layers.iter().map(|layer| layer.need(wanted)));
                 return Ok(target);
             }
             RelationKind::Sequence => {
@@ -166,6 +168,12 @@ impl Binder<'_> {
         })
     }
 
+    /// The privileges needed on the named relation, and by each view's owner on the relation below it.
+    fn needs_of_target(&self, target: &Target, wanted: acl::Privileges) -> Vec<Need> {
+        let below = target.layers.iter().map(|layer| layer.need(wanted));
+        [self.need_of(&target.named, wanted)].into_iter().chain(below).collect()
+    }
+
     /// An item that shows a row of the target under fresh ids: (position, id) of each live column; and what views demand of it.
     fn row_item(&mut self, target: &Target, name: &Arc<str>) -> SqlResult<RowItem> {
         let (mut item, ids) = self.base_item(&target.table, name);
@@ -181,6 +189,7 @@ impl Binder<'_> {
             (item, quals, _) = self.show_through(target, item, &ids)?;
             item.name = Some(name.clone());
         }
+        item.needs_if_read = self.needs_of_target(target, acl::SELECT);
         Ok(RowItem {
             item,
             ids,
@@ -242,7 +251,8 @@ impl Binder<'_> {
 
     /// The value DEFAULT stands for: the column's default, the next number of its sequence, or NULL.
     fn default_value(&mut self, table: &Relation, position: u16, column: &Column) -> SqlResult<Expr> {
-        if let Some(text) = column.default.as_ref().filter(|_| !column.generated) {
+        let catalog = self.catalog;
+        if let Some(text) = catalog.default_of(column).filter(|_| !column.generated) {
             let ast = crate::parse::parse_expression(text)?;
             let source = std::mem::replace(&mut self.source, crate::bind::position::Source::stored(text));
             let schema = self.home_schema.replace(table.schema);
@@ -318,6 +328,7 @@ fn modify(
         check_options: vec![],
         row_columns,
         table_oid: Some(table_oid),
+        xmax: None,
         source_oid: None,
     }
 }

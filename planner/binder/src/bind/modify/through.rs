@@ -20,10 +20,11 @@ use sqlparser::ast as sql;
 use super::Target;
 use crate::bind::Binder;
 use crate::bind::context::Context;
+use crate::bind::permission::Need;
 use crate::bind::position::Source;
 use crate::bind::scope::{Item, ItemColumn};
 use crate::bound::{ColumnId, Expr, ExprKind, OutputColumn};
-use crate::catalog::{Relation, RelationKind, ViewCheck};
+use crate::catalog::{Relation, RelationKind, ViewCheck, acl};
 use crate::functions::{self, FunctionKind};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -34,6 +35,13 @@ pub(in crate::bind) struct Layer {
     alias: Option<sql::TableAlias>,
     /// What it selects from.
     from: Arc<Relation>,
+}
+
+impl Layer {
+    /// What the view's owner needs on the relation that it selects from.
+    pub(super) fn need(&self, wanted: acl::Privileges) -> Need {
+        Need::of_view(&self.view, &self.from, wanted)
+    }
 }
 
 /// A column of the target as its name shows it.
@@ -131,7 +139,7 @@ impl Binder<'_> {
 
     /// The views from a view to the table behind it, and whether only that table is meant.
     #[allow(clippy::type_complexity, reason = "a triple that its two callers take apart")]
-    fn layers_of(&self, view: &Arc<Relation>) -> SqlResult<Result<(Vec<Layer>, Arc<Relation>, bool), Refusal>> {
+    fn layers_of(&mut self, view: &Arc<Relation>) -> SqlResult<Result<(Vec<Layer>, Arc<Relation>, bool), Refusal>> {
         let mut layers: Vec<Layer> = Vec::new();
         let mut at = view.clone();
         loop {
@@ -171,7 +179,11 @@ impl Binder<'_> {
             }
             let (is_only, name) = crate::parse::forms::only(name);
             let parts: Vec<&sql::Ident> = name.iter().filter_map(|part| part.as_ident()).collect();
-            let from = self.relation_named(&parts, None)?;
+            // The caller needs no USAGE on the schemas that a view names.
+            self.views.push(at.id);
+            let from = self.relation_named(&parts, None);
+            self.views.pop();
+            let from = from?;
             layers.push(Layer {
                 view: at.clone(),
                 select: select.clone(),
@@ -192,6 +204,7 @@ impl Binder<'_> {
         for (position, column) in table.live_columns() {
             let origin = (table.id, position as i16 + 1);
             let output = self.new_column_of(Some(name), &column.name, column.ty, origin);
+            self.set_domain(output.id, column.domain);
             ids.push((position, output.id));
             columns.push(ItemColumn {
                 name: column.name.as_str().into(),
@@ -274,7 +287,9 @@ impl Binder<'_> {
         let floor = std::mem::replace(&mut self.scope_floor, self.scopes.len() - 1);
         let ctes = std::mem::take(&mut self.ctes);
         let schema = self.home_schema.replace(layer.view.schema);
+        self.views.push(layer.view.id);
         let result = bind(self);
+        self.views.pop();
         self.home_schema = schema;
         self.ctes = ctes;
         self.scope_floor = floor;

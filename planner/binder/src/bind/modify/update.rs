@@ -49,9 +49,6 @@ impl Binder<'_> {
         let assignments = self.bind_assignments(&target, &update.assignments, &scan.1)?;
         let source = self.change_where(&target, scan.0, rel, scan.1, update.selection.as_ref())?;
         let row = self.show_new_row(&target)?;
-        if update.returning.is_some() {
-            self.need(&target.named, acl::SELECT);
-        }
         let mut returning = self.bind_returning(update.returning.as_ref())?;
         let (check_options, demanded) = self.check_options(&target, row.2);
         returning.extend(demanded);
@@ -98,6 +95,7 @@ impl Binder<'_> {
         item.lateral_only = true;
         item.lateral_ok = false;
         item.is_target = true;
+        item.needs_if_read = self.needs_of_target(target, acl::SELECT);
         self.scope().items.push(item);
         let mut rel = Rel::Scan(scan);
         if !from.is_empty() {
@@ -128,7 +126,6 @@ impl Binder<'_> {
         // What views demand comes first, as in PostgreSQL.
         let mut parts = target.quals.clone();
         if let Some(condition) = selection {
-            self.need(&target.named, acl::SELECT);
             parts.push(self.bind_condition(Context::Where, condition, "WHERE")?);
         }
         let predicate = match parts.len() {

@@ -201,3 +201,29 @@ pub(super) fn convert_array(
         .into(),
     ))
 }
+
+/// Makes a row value.
+///
+/// # Errors
+/// 54001 for rows inside of rows beyond a depth. A recursive query can nest them without end, and values are compared, printed
+/// and freed by recursion.
+pub(super) fn record(fields: std::sync::Arc<[Datum]>) -> SqlResult<Datum> {
+    const NESTING_MAX: usize = 200;
+    fn fits(value: &Datum, room: usize) -> bool {
+        let parts: &[Datum] = match value {
+            Datum::Record(fields) => fields,
+            Datum::Array(array)
+                if matches!(array.elements.iter().find(|one| !one.is_null()), Some(Datum::Record(_))) =>
+            {
+                &array.elements
+            }
+            _ => return true,
+        };
+        room > 0 && parts.iter().all(|part| fits(part, room - 1))
+    }
+    let record = Datum::Record(fields);
+    match fits(&record, NESTING_MAX) {
+        true => Ok(record),
+        false => Err(crate::parse::too_deep()),
+    }
+}

@@ -15,6 +15,7 @@ use crate::eval::order::compare;
 use crate::eval::program::{Binary, Call, Node, Program};
 use crate::eval::{EvalContext, EvalState, arrays};
 use crate::functions::{CallContext, CallTypes};
+use crate::types::size;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 use arithmetic::{int4, int8};
@@ -32,16 +33,16 @@ impl Program {
     pub fn eval_with(&self, row: &[Datum], context: &EvalContext<'_>, state: &mut EvalState) -> SqlResult<Datum> {
         match &self.root {
             Node::Slot(slot) => Ok(row[*slot].clone()),
-            root => root.eval(
-                &Env {
+            root => {
+                let env = Env {
                     row,
                     context,
                     inner: &[],
                     placeholder: None,
                     memoize: self.has_subquery,
-                },
-                state,
-            ),
+                };
+                self.depth.run(|| root.eval(&env, state))
+            }
         }
     }
 
@@ -54,7 +55,8 @@ impl Program {
             placeholder: None,
             memoize: self.has_subquery,
         };
-        Ok(matches!(*self.root.value(&env, state)?, Datum::Bool(true)))
+        self.depth
+            .run(|| Ok(matches!(*self.root.value(&env, state)?, Datum::Bool(true))))
     }
 }
 
@@ -161,6 +163,16 @@ impl Node {
                 }
                 otherwise.eval(env, state)
             }
+            Node::Let { value, body } => {
+                let value = value.eval(env, state)?;
+                body.eval(
+                    &Env {
+                        placeholder: Some(&value),
+                        ..*env
+                    },
+                    state,
+                )
+            }
             Node::Coalesce(args) => {
                 for arg in args {
                     let value = arg.value(env, state)?;
@@ -212,6 +224,7 @@ impl Node {
                 if *nested {
                     arrays::from_arrays(*element_type, elements)
                 } else {
+                    let _room = size::admit_array(0, size::content(&elements))?;
                     Ok(arrays::from_elements(*element_type, elements))
                 }
             }
@@ -220,7 +233,7 @@ impl Node {
                     .iter()
                     .map(|field| field.eval(env, state))
                     .collect::<SqlResult<Vec<_>>>()?;
-                Ok(Datum::Record(fields.into()))
+                composite::record(fields.into())
             }
             Node::RowCompare { comparison, pairs } => row_compare(*comparison, pairs, env, state),
             Node::ArraySubscript { base, subscripts } => array_subscript(base, subscripts, env, state),
@@ -275,6 +288,7 @@ impl Call {
             args: &self.types,
             result: self.result,
         };
+        let _room = size::admit_call(&args, self.result)?;
         let value = (self.body)(
             &mut CallContext {
                 types,

@@ -1,7 +1,7 @@
 //! Golden catalog rows: every object that a released version stored is read without loss.
 //!
 //! A line of `golden_rows.txt` is a row's key in hexadecimal and its JSON, copied from a data directory. Lines are never edited.
-//! A new field needs a serde default and no new line; a new variant needs a line that uses it.
+//! A new field needs a serde default. It and a new variant each need a line that uses them.
 
 use golden::{hex, variants};
 use serde_json::Value;

@@ -25,9 +25,14 @@ impl Builder<'_> {
         scope: &mut OuterScope,
     ) -> Built {
         let mut needed = Needed::new();
-        groups.iter().for_each(|(_, value)| needed.extend(value.columns()));
+        let mut is_repeatable = Self::is_repeatable(input);
+        let mut note = |expr: &Expr| {
+            needed.extend(expr.columns());
+            is_repeatable &= !expr.is_volatile();
+        };
+        groups.iter().for_each(|(_, value)| note(value));
         for (_, call) in aggregates {
-            aggregate_exprs(call, &mut |expr| needed.extend(expr.columns()));
+            aggregate_exprs(call, &mut note);
         }
         let first = match (groups, aggregates, sets) {
             ([], [(_, call)], [] | [_]) => self.extreme_input(input, call, scope)?,
@@ -68,7 +73,7 @@ impl Builder<'_> {
             layout,
         };
         let measure = self.measure();
-        Ok(self.adaptive(Arc::new(plan), measure))
+        Ok(self.adaptive(Arc::new(plan), is_repeatable, measure))
     }
 }
 

@@ -161,7 +161,7 @@ impl SubqueryHost for Host<'_, '_> {
 }
 
 /// A column that planning adds. The binder counts from zero, and never comes here.
-fn next_planned_column() -> ColumnId {
+pub(crate) fn next_planned_column() -> ColumnId {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 1 << 30;
     ColumnId(FIRST + NEXT.fetch_add(1, Ordering::Relaxed) % FIRST)

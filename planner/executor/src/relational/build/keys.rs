@@ -25,6 +25,9 @@ pub(super) struct IndexView<'s> {
 impl<'s> IndexView<'s> {
     /// The indexes of a scan's table; those with expressions that cannot be bound here are left out.
     pub(super) fn all(scan: &'s Scan, session: &dyn SessionView) -> Vec<IndexView<'s>> {
+        if session.setting("cambium.index_scans").as_deref() == Some("off") {
+            return Vec::new();
+        }
         let indexes = scan.table.indexes.iter();
         indexes.filter_map(|index| Self::of(index, scan, session)).collect()
     }
@@ -107,6 +110,10 @@ fn bound(text: &str, scan: &Scan, session: &dyn SessionView) -> Option<Expr> {
     let mut over = stored::expression_over(&catalog, session, &scan.table, text, Purpose::Index, None).ok()?;
     // As the conditions are that it is compared with.
     inline_expr(&mut over.expr, session).ok()?;
+    // Earlier versions made such indexes. Their entries depend on the sessions that wrote them.
+    if !planner_binder::immutable::is_immutable(&over.expr) {
+        return None;
+    }
     let mut columns = AHashMap::new();
     for (position, id) in &over.columns {
         // A column that the query does not read stays unknown, and so does not match anything in it.

@@ -4,7 +4,7 @@ mod access;
 mod aggregate;
 mod append;
 pub mod describe;
-mod expressions;
+pub(crate) mod expressions;
 mod join;
 mod keys;
 mod nullable;
@@ -97,9 +97,10 @@ impl<'a> Builder<'a> {
         self.recorder.as_ref().map(|_| Arc::default())
     }
 
-    /// Lets a plan choose its engine when it runs, if it does not depend on an outer row.
-    fn adaptive(&self, plan: Arc<dyn Plan>, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
-        match self.depth == 0 && !self.types.is_empty() {
+    /// Lets a plan choose its engine when it runs, if it does not depend on an outer row. It must also be repeatable,
+    /// because the row engine starts it again when it outgrows the columnar engine's memory.
+    fn adaptive(&self, plan: Arc<dyn Plan>, is_repeatable: bool, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
+        match is_repeatable && self.depth == 0 && !self.types.is_empty() {
             true => AdaptivePlan::wrap(plan, &self.types, measure),
             false => plan,
         }
@@ -267,8 +268,9 @@ impl<'a> Builder<'a> {
     fn filter(&mut self, input: &Rel, predicate: &Expr, needed: &Needed, scope: &mut OuterScope) -> Built {
         let conjuncts = split_conjuncts(predicate.clone());
         if conjuncts.iter().any(never_holds) {
-            // PostgreSQL's one-time filter: nothing below is run.
-            let layout = Layout::new(needed.iter().copied());
+            // PostgreSQL's one-time filter: nothing below is run. `needed` also has columns of other relations.
+            let columns = input.output_columns().into_iter();
+            let layout = Layout::new(columns.filter(|column| needed.contains(column)));
             return Ok(Arc::new(ValuesPlan {
                 rows: Vec::new(),
                 subplans: SubPlans::default(),
@@ -378,6 +380,7 @@ impl<'a> Builder<'a> {
         }
         let mut needed = needed.clone();
         keys.iter().for_each(|key| needed.extend(key.expr.columns()));
+        let is_repeatable = Self::is_repeatable(input) && !keys.iter().any(|key| key.expr.is_volatile());
         let input = self.build(input, &needed, scope)?;
         let mut expressions = self.expressions(input.layout(), scope);
         let keys = expressions.sort_keys(keys)?;
@@ -397,7 +400,7 @@ impl<'a> Builder<'a> {
             subplans,
             measure: measure.clone(),
         };
-        Ok(self.adaptive(Arc::new(plan), measure))
+        Ok(self.adaptive(Arc::new(plan), is_repeatable, measure))
     }
 
     fn limit(
@@ -468,6 +471,7 @@ impl<'a> Builder<'a> {
                 input: plan,
                 keys,
                 subplans: SubPlans::default(),
+                keeps_order: false,
             }));
         };
         let mut needed = needed.clone();
@@ -476,7 +480,12 @@ impl<'a> Builder<'a> {
         let mut expressions = self.expressions(input.layout(), scope);
         let keys = on.iter().map(|key| expressions.key(key)).collect::<SqlResult<_>>()?;
         let subplans = expressions.finish();
-        Ok(Arc::new(DistinctPlan { input, keys, subplans }))
+        Ok(Arc::new(DistinctPlan {
+            input,
+            keys,
+            subplans,
+            keeps_order: true,
+        }))
     }
 
     fn with(&mut self, ctes: &[Cte], body: &Rel, needed: &Needed, scope: &mut OuterScope) -> Built {
@@ -609,7 +618,10 @@ fn is_modifying(rel: &Rel) -> bool {
 fn sort_keys_below(rel: &Rel) -> Option<&[SortKey]> {
     match rel {
         Rel::Sort { keys, .. } => Some(keys),
-        Rel::Project { input, .. } | Rel::LockRows { input, .. } => sort_keys_below(input),
+        Rel::Project { input, .. }
+        | Rel::ProjectSet { input, .. }
+        | Rel::Distinct { input, .. }
+        | Rel::LockRows { input, .. } => sort_keys_below(input),
         _ => None,
     }
 }

@@ -1,4 +1,4 @@
-//! WITH: each definition is run at most once, as far as its readers get.
+//! WITH: each definition is run at most once, as far as its readers get. Its rows beyond `work_mem` are spilled.
 
 use std::sync::Arc;
 
@@ -8,8 +8,10 @@ use tokio::sync::Mutex;
 use crate::bound::CteId;
 use crate::eval::Layout;
 use crate::relational::batch::{BATCH_ROWS, Batch};
+use crate::relational::memory::{Allowance, Reservation};
 use crate::relational::plan::{Operator, Plan};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
+use crate::relational::spill::{Run, RunWriter, SpillFile};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Rows of a CTE, shared by its readers.
@@ -20,69 +22,125 @@ pub(crate) struct CteBuffer {
 struct Inner {
     /// Where more rows come from; `None` at the end.
     producer: Option<Box<dyn Operator>>,
-    batches: Vec<Arc<Batch>>,
+    /// The older rows, each segment with the position of its first one.
+    segments: Vec<(usize, Segment)>,
+    /// The newest rows, until they fill a segment, and the position of the first.
+    tail: Batch,
+    tail_start: usize,
     /// Kept so that the bytes are given back with the rows.
     reservation: Option<Reservation>,
+    /// Where segments go once memory is full.
+    file: Option<Arc<SpillFile>>,
+}
+
+enum Segment {
+    Memory(Batch),
+    Disk(Run),
 }
 
 impl CteBuffer {
     /// A buffer filled on demand.
     pub(crate) fn lazy(producer: Box<dyn Operator>, runtime: &Runtime) -> Arc<Self> {
-        let reservation = Some(Reservation::new(runtime));
-        Arc::new(Self {
-            inner: Mutex::new(Inner {
-                producer: Some(producer),
-                batches: Vec::new(),
-                reservation,
-            }),
-        })
+        Self::new(Some(producer), Batch::default(), Some(Reservation::new(runtime)))
     }
 
     /// A buffer of rows that are there already (a working table).
     pub(crate) fn full(rows: Batch) -> Arc<Self> {
-        let inner = Inner {
-            producer: None,
-            batches: vec![Arc::new(rows)],
-            reservation: None,
-        };
-        Arc::new(Self {
-            inner: Mutex::new(inner),
-        })
+        Self::new(None, rows, None)
     }
 
-    /// A batch by position, producing it if it is the next.
-    pub(crate) async fn batch(&self, index: usize, rows_max: usize) -> SqlResult<Option<Arc<Batch>>> {
+    fn new(producer: Option<Box<dyn Operator>>, tail: Batch, reservation: Option<Reservation>) -> Arc<Self> {
+        let inner = Mutex::new(Inner {
+            producer,
+            segments: Vec::new(),
+            tail,
+            tail_start: 0,
+            reservation,
+            file: None,
+        });
+        Arc::new(Self { inner })
+    }
+
+    /// Some rows from a position on. If there are none yet, at most `rows_max` are produced.
+    async fn rows_from(&self, position: usize, rows_max: usize) -> SqlResult<Option<Batch>> {
         let mut inner = self.inner.lock().await;
-        if let Some(batch) = inner.batches.get(index) {
-            return Ok(Some(batch.clone()));
-        }
-        let Some(producer) = &mut inner.producer else {
+        if position == inner.tail_start + inner.tail.len() && !inner.produce(rows_max).await? {
             return Ok(None);
-        };
-        match producer.next(rows_max).await? {
-            Some(batch) => {
-                if let Some(reservation) = &mut inner.reservation {
-                    reservation.grow(batch.size())?;
-                }
-                let batch = Arc::new(batch);
-                inner.batches.push(batch.clone());
-                Ok(Some(batch))
-            }
-            None => {
-                inner.producer = None;
-                Ok(None)
+        }
+        if position >= inner.tail_start {
+            return Ok(Some(copy_rows(&inner.tail, position - inner.tail_start, rows_max)));
+        }
+        let index = inner.segments.partition_point(|(start, _)| *start <= position) - 1;
+        match &inner.segments[index] {
+            (start, Segment::Memory(rows)) => Ok(Some(copy_rows(rows, position - start, rows_max))),
+            (start, Segment::Disk(run)) => {
+                let mut reader = run.clone().into_reader();
+                let rows = std::iter::from_fn(|| reader.next_row().transpose());
+                let rows = rows.collect::<SqlResult<Vec<_>>>()?;
+                let width = rows.first().map_or(0, Vec::len);
+                Ok(Some(Batch::from_rows(width, rows.into_iter().skip(position - start))))
             }
         }
     }
 
     /// Runs the producer to its end.
     pub(crate) async fn finish(&self) -> SqlResult<()> {
-        let mut index = self.inner.lock().await.batches.len();
-        while self.batch(index, BATCH_ROWS).await?.is_some() {
-            index += 1;
-        }
+        let mut inner = self.inner.lock().await;
+        while inner.produce(BATCH_ROWS).await? {}
         Ok(())
     }
+}
+
+impl Inner {
+    /// Adds the producer's next rows to the tail; `false` if it has ended.
+    async fn produce(&mut self, rows_max: usize) -> SqlResult<bool> {
+        let Some(producer) = &mut self.producer else {
+            return Ok(false);
+        };
+        let Some(batch) = producer.next(rows_max).await? else {
+            self.producer = None;
+            return Ok(false);
+        };
+        if self.tail.is_full(BATCH_ROWS) {
+            self.seal_tail()?;
+        }
+        match self.tail.is_empty() {
+            true => self.tail = batch,
+            false => self.tail.append(batch),
+        }
+        Ok(true)
+    }
+
+    /// Makes a segment of the tail.
+    fn seal_tail(&mut self) -> SqlResult<()> {
+        if let (Some(reservation), None) = (&mut self.reservation, &self.file) {
+            reservation.count_values(self.tail.values());
+            if !reservation.fits(Allowance::Rows) {
+                self.file = Some(SpillFile::create(reservation.budget())?);
+            }
+        }
+        let (rows, start) = (std::mem::take(&mut self.tail), self.tail_start);
+        self.tail_start += rows.len();
+        let segment = match &self.file {
+            Some(file) => {
+                let mut run = RunWriter::new(file);
+                rows.rows().try_for_each(|row| run.push(row))?;
+                Segment::Disk(run.finish()?)
+            }
+            None => Segment::Memory(rows),
+        };
+        self.segments.push((start, segment));
+        Ok(())
+    }
+}
+
+/// A batch of rows from a position on.
+fn copy_rows(rows: &Batch, start: usize, rows_max: usize) -> Batch {
+    let mut batch = Batch::new(rows.width());
+    while start + batch.len() < rows.len() && !batch.is_full(rows_max) {
+        batch.push_slice(rows.row(start + batch.len()));
+    }
+    batch
 }
 
 /// A compiled WITH.
@@ -209,7 +267,8 @@ impl Plan for CteScanPlan {
 struct CteScan {
     buffer: Arc<CteBuffer>,
     runtime: Arc<Runtime>,
-    index: usize,
+    /// Position of the first row behind `rest`.
+    position: usize,
     rest: Batch,
 }
 
@@ -218,7 +277,7 @@ impl CteScan {
         Self {
             buffer,
             runtime: runtime.clone(),
-            index: 0,
+            position: 0,
             rest: Batch::default(),
         }
     }
@@ -229,11 +288,11 @@ impl Operator for CteScan {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
         self.runtime.check()?;
         while self.rest.is_empty() {
-            let Some(batch) = self.buffer.batch(self.index, rows_max).await? else {
+            let Some(batch) = self.buffer.rows_from(self.position, rows_max).await? else {
                 return Ok(None);
             };
-            self.index += 1;
-            self.rest = Batch::clone(&batch);
+            self.position += batch.len();
+            self.rest = batch;
         }
         let rest = self.rest.split_off(rows_max);
         Ok(Some(std::mem::replace(&mut self.rest, rest)))

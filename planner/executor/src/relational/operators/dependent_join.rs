@@ -12,8 +12,9 @@ use crate::eval::order::KeyValues;
 use crate::eval::{Layout, Program};
 use crate::relational::batch::{BATCH_ROWS, Batch};
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::{Allowance, Reservation};
 use crate::relational::plan::{Operator, Plan};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
 
 /// Most runs of the right side that are remembered.
 const REMEMBERED_RUNS_MAX: usize = 1024;
@@ -140,7 +141,7 @@ impl Operator for DependentJoin {
                             break 'rows;
                         }
                         out.push_pair(left, right_row);
-                        if out.len() == rows_max {
+                        if out.is_full(rows_max) {
                             self.run = Some(run);
                             return Ok(Some(out));
                         }
@@ -156,7 +157,7 @@ impl Operator for DependentJoin {
                     Some(batch) => {
                         if let Some((_, kept)) = &mut run.key {
                             kept.append(batch.clone());
-                            if kept.len() > REMEMBERED_ROWS_MAX {
+                            if kept.is_full(REMEMBERED_ROWS_MAX + 1) {
                                 run.key = None;
                             }
                         }
@@ -166,12 +167,13 @@ impl Operator for DependentJoin {
                     None => {
                         run.operator = None;
                         if let Some((key, rows)) = run.key.take() {
-                            self.reservation.grow(rows.size())?;
-                            if self.remembered.len() >= REMEMBERED_RUNS_MAX {
+                            self.reservation.count_values(key.values());
+                            self.reservation.count_values(rows.values());
+                            self.remembered.insert(key, Arc::new(rows));
+                            if self.remembered.len() > REMEMBERED_RUNS_MAX || !self.reservation.fits(Allowance::Hash) {
                                 self.remembered.clear();
                                 self.reservation.release();
                             }
-                            self.remembered.insert(key, Arc::new(rows));
                         }
                         break;
                     }
@@ -184,7 +186,7 @@ impl Operator for DependentJoin {
                 _ => {}
             }
             self.left_at += 1;
-            if out.len() == rows_max {
+            if out.is_full(rows_max) {
                 return Ok(Some(out));
             }
         }

@@ -74,7 +74,7 @@ impl Operator for FilterOperator {
                 }
                 if passes {
                     out.push_slice(row);
-                    if out.len() == rows_max {
+                    if out.is_full(rows_max) {
                         return Ok(Some(out));
                     }
                 }

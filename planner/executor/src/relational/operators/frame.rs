@@ -11,6 +11,7 @@ use crate::bound::{FrameExclusion, FrameUnits};
 use crate::eval::order::{compare, integer};
 use crate::eval::{EvalContext, Program};
 use crate::functions::{Body, CallContext, CallTypes, Function};
+use crate::relational::evaluator::Evaluator;
 use crate::relational::operators::sort::{KeyProgram, compare_keys};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -105,11 +106,17 @@ impl<'a> Partition<'a> {
 
 impl FrameProgram {
     /// Evaluates the offsets.
-    pub fn resolve(&self, context: &EvalContext<'_>) -> SqlResult<ResolvedFrame<'_>> {
-        let offset = |bound: &BoundProgram, end: &str| match bound {
-            BoundProgram::Unbounded | BoundProgram::CurrentRow => Ok(None),
-            BoundProgram::Preceding(program) | BoundProgram::Following(program) => {
-                let value = program.eval(&[], context)?;
+    pub async fn resolve(&self, evaluator: &mut Evaluator) -> SqlResult<ResolvedFrame<'_>> {
+        let mut values = [None, None];
+        for (value, bound) in values.iter_mut().zip([&self.start, &self.end]) {
+            if let BoundProgram::Preceding(program) | BoundProgram::Following(program) = bound {
+                *value = Some(evaluator.eval(program, &[]).await?);
+            }
+        }
+        let [start, end] = values;
+        let offset = |value: Option<Datum>, end: &str| match value {
+            None => Ok(None),
+            Some(value) => {
                 if value.is_null() {
                     return Err(SqlError::new(
                         SqlState::NULL_VALUE_NOT_ALLOWED,
@@ -128,8 +135,8 @@ impl FrameProgram {
         };
         Ok(ResolvedFrame {
             program: self,
-            start: offset(&self.start, "starting")?,
-            end: offset(&self.end, "ending")?,
+            start: offset(start, "starting")?,
+            end: offset(end, "ending")?,
         })
     }
 
@@ -143,9 +150,18 @@ fn is_negative(value: &Datum) -> bool {
     match value {
         Datum::Float4(value) => *value < 0.0 || value.is_nan(),
         Datum::Float8(value) => *value < 0.0 || value.is_nan(),
-        Datum::Numeric(value) => value.is_negative(),
+        Datum::Numeric(value) => value.is_negative() || value.is_nan(),
         Datum::Interval(value) => value.normalized() < 0,
         other => integer(other).is_some_and(|value| value < 0),
+    }
+}
+
+fn is_nan(value: &Datum) -> bool {
+    match value {
+        Datum::Float4(value) => value.is_nan(),
+        Datum::Float8(value) => value.is_nan(),
+        Datum::Numeric(value) => value.is_nan(),
+        _ => false,
     }
 }
 
@@ -235,13 +251,16 @@ impl ResolvedFrame<'_> {
             let peers = partition.peers(row);
             return Ok(if is_start { peers.start } else { peers.end });
         }
-        let first = partition.keys.iter().position(|keys| !keys[0].is_null()).unwrap_or(0);
-        let beyond = first
-            + partition.keys[first..]
-                .iter()
-                .take_while(|keys| !keys[0].is_null())
-                .count();
-        let edge = self.moved(key, offset, is_preceding != order.descending, context)?;
+        let first = partition.keys[..row].partition_point(|keys| keys[0].is_null());
+        let beyond = row + partition.keys[row..].partition_point(|keys| !keys[0].is_null());
+        let edge = match self.moved(key, offset, is_preceding != order.descending, context)? {
+            // An infinite offset from the opposite infinity: such a bound admits every number.
+            Edge::At(edge) if is_nan(&edge) && !is_nan(key) => match is_start == order.descending {
+                true => Edge::At(offset.clone()),
+                false => Edge::Low,
+            },
+            edge => edge,
+        };
         let keys = &partition.keys[first..beyond];
         let position = keys.partition_point(|candidate| {
             let ordering = match &edge {

@@ -2,6 +2,9 @@
 //!
 //! When the left side turns out to be small and the right side can be found by an index, the right rows are looked up
 //! instead of read: nobody has to know beforehand how many rows there are.
+//!
+//! If the right side does not fit into memory, both sides are spilled by the hash of their keys, and each pair of partitions is
+//! joined like the inputs (a Grace hash join). Rows that all have one key cannot be divided, and must fit the node's budget.
 
 use std::sync::Arc;
 
@@ -16,11 +19,16 @@ use crate::eval::order::KeyValues;
 use crate::eval::{Layout, Program};
 use crate::relational::batch::{BATCH_ROWS, Batch};
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::{Allowance, Reservation};
 use crate::relational::plan::{Operator, Plan};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
+use crate::relational::spill::{Partitions, Run};
 
 /// Most left rows for which the right rows are looked up one key at a time.
 const LOOKUP_ROWS_MAX: usize = 256;
+
+/// What a right row costs in the table beside its values.
+const ENTRY_BYTES: usize = size_of::<(KeyValues, SmallVec<[u32; 2]>)>();
 
 /// A compiled hash join.
 #[derive(Debug)]
@@ -67,6 +75,7 @@ impl Plan for HashJoinPlan {
             current: None,
             unmatched_at: None,
             reservation: Reservation::new(runtime),
+            waiting: Vec::new(),
         }))
     }
 
@@ -102,6 +111,26 @@ struct HashJoin {
     current: Option<(Option<KeyValues>, bool)>,
     unmatched_at: Option<usize>,
     reservation: Reservation,
+    /// Spilled partitions still to be joined.
+    waiting: Vec<Partition>,
+}
+
+/// The rows of both sides whose keys hash alike.
+struct Partition {
+    left: Run,
+    right: Run,
+    /// How often these rows were partitioned; `None` if the last time did not divide them.
+    depth: Option<u32>,
+}
+
+/// An input without rows.
+struct Ended;
+
+#[async_trait]
+impl Operator for Ended {
+    async fn next(&mut self, _: usize) -> SqlResult<Option<Batch>> {
+        Ok(None)
+    }
 }
 
 async fn key_of(evaluator: &mut Evaluator, programs: &[Program], row: &[Datum]) -> SqlResult<Option<KeyValues>> {
@@ -118,10 +147,32 @@ async fn key_of(evaluator: &mut Evaluator, programs: &[Program], row: &[Datum]) 
 #[async_trait]
 impl Operator for HashJoin {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
-        let plan = self.plan.clone();
         if self.table.is_none() {
             self.table = Some(self.build(rows_max).await?);
         }
+        loop {
+            if let Some(batch) = self.probe(rows_max).await? {
+                return Ok(Some(batch));
+            }
+            self.table = Some(Table::default());
+            self.reservation.release();
+            let Some(partition) = self.waiting.pop() else {
+                return Ok(None);
+            };
+            self.left = Box::new(partition.left.into_reader());
+            self.unmatched_at = None;
+            self.table = Some(
+                self.load(Box::new(partition.right.into_reader()), partition.depth)
+                    .await?,
+            );
+        }
+    }
+}
+
+impl HashJoin {
+    /// Joins the next left rows to the table.
+    async fn probe(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
+        let plan = self.plan.clone();
         let Some(table) = &mut self.table else { return Ok(None) };
         let (left_width, right_width) = (plan.left.layout().width(), plan.right.layout().width());
         let paired = !matches!(plan.kind, JoinKind::Semi | JoinKind::Anti);
@@ -178,7 +229,7 @@ impl Operator for HashJoin {
                         break;
                     }
                     out.push_pair(left, right_row);
-                    if out.len() == rows_max {
+                    if out.is_full(rows_max) {
                         is_full = true;
                         break;
                     }
@@ -196,7 +247,7 @@ impl Operator for HashJoin {
             }
             self.left_at += 1;
             self.match_at = 0;
-            if out.len() == rows_max {
+            if out.is_full(rows_max) {
                 return Ok(Some(out));
             }
         }
@@ -211,9 +262,7 @@ impl Operator for HashJoin {
         }
         Ok((!out.is_empty()).then_some(out))
     }
-}
 
-impl HashJoin {
     async fn build(&mut self, rows_max: usize) -> SqlResult<Table> {
         let plan = self.plan.clone();
         if plan.lookup.is_some() && !matches!(plan.kind, JoinKind::Right | JoinKind::Full) {
@@ -236,23 +285,39 @@ impl HashJoin {
                     break;
                 }
             }
-            let table = if ended { Some(self.look_up(&early).await?) } else { None };
+            let table = if ended { self.look_up(&early).await? } else { None };
             self.early = early.into_iter();
             if let Some(table) = table {
                 return Ok(table);
             }
         }
-        let runtime = self.evaluator.runtime.clone();
-        let mut right = plan.right.clone().open(&runtime, &self.evaluator.frame)?;
+        let right = plan
+            .right
+            .clone()
+            .open(&self.evaluator.runtime, &self.evaluator.frame)?;
+        self.load(right, Some(0)).await
+    }
+
+    /// Hashes right rows. If they do not fit and have a depth, both sides are spilled and the table is empty.
+    async fn load(&mut self, mut right: Box<dyn Operator>, depth: Option<u32>) -> SqlResult<Table> {
         let mut table = Table {
-            rows: Batch::new(plan.right.layout().width()),
+            rows: Batch::new(self.plan.right.layout().width()),
             ..Table::default()
         };
         while let Some(batch) = right.next(BATCH_ROWS).await? {
             self.add(&mut table, batch).await?;
-            runtime.breathe().await?;
+            match depth {
+                Some(_) if self.reservation.fits(Allowance::Hash) => {}
+                Some(depth) => {
+                    drop(table.buckets);
+                    Box::pin(self.spill(table.rows, right, depth)).await?;
+                    return Ok(Table::default());
+                }
+                None => self.reservation.require()?,
+            }
+            self.evaluator.runtime.breathe().await?;
         }
-        if matches!(plan.kind, JoinKind::Right | JoinKind::Full) {
+        if matches!(self.plan.kind, JoinKind::Right | JoinKind::Full) {
             table.matched = vec![false; table.rows.len()];
         }
         Ok(table)
@@ -260,30 +325,79 @@ impl HashJoin {
 
     /// Adds right rows to the table.
     async fn add(&mut self, table: &mut Table, batch: Batch) -> SqlResult<()> {
-        self.reservation.grow(batch.size() + batch.len() * 64)?;
+        self.reservation.count_values(batch.values());
         let plan = self.plan.clone();
         for (index, row) in batch.rows().enumerate() {
             // A row with a NULL key has no partner; an outer join still gives it, padded.
             if let Some(key) = key_of(&mut self.evaluator, &plan.right_keys, row).await? {
-                table
-                    .buckets
-                    .entry(key)
-                    .or_default()
-                    .push((table.rows.len() + index) as u32);
+                let bucket = table.buckets.entry(key).or_insert_with_key(|key| {
+                    self.reservation
+                        .count(ENTRY_BYTES - size_of_val(key.values()).min(ENTRY_BYTES));
+                    self.reservation.count_values(key.values());
+                    SmallVec::new()
+                });
+                bucket.push((table.rows.len() + index) as u32);
             }
         }
         table.rows.append(batch);
         Ok(())
     }
 
-    /// Reads the right rows of just the keys that the left rows have.
-    async fn look_up(&mut self, left: &[Batch]) -> SqlResult<Table> {
+    /// Partitions the right rows that were read, the rest of them, and the whole left side.
+    async fn spill(&mut self, read: Batch, right: Box<dyn Operator>, depth: u32) -> SqlResult<()> {
+        let plan = self.plan.clone();
+        let rights = self.partition(vec![read], right, &plan.right_keys, depth).await?;
+        self.reservation.release();
+        let early = self.early.by_ref().collect();
+        let left = std::mem::replace(&mut self.left, Box::new(Ended));
+        let lefts = self.partition(early, left, &plan.left_keys, depth).await?;
+        let right_count: usize = rights.iter().map(Run::len).sum();
+        let keeps_right = matches!(plan.kind, JoinKind::Right | JoinKind::Full);
+        for (left, right) in lefts.into_iter().zip(rights) {
+            if keeps_right || !left.is_empty() {
+                let depth = (right.len() < right_count).then_some(depth + 1);
+                self.waiting.push(Partition { left, right, depth });
+            }
+        }
+        Ok(())
+    }
+
+    /// Spills some batches and the rest of their input.
+    async fn partition(
+        &mut self,
+        read: Vec<Batch>,
+        mut rest: Box<dyn Operator>,
+        keys: &[Program],
+        depth: u32,
+    ) -> SqlResult<Vec<Run>> {
+        let mut partitions = Partitions::new(self.reservation.budget(), depth)?;
+        let mut read = read.into_iter();
+        loop {
+            let batch = match read.next() {
+                Some(batch) => Some(batch),
+                None => rest.next(BATCH_ROWS).await?,
+            };
+            let Some(batch) = batch else { return partitions.finish() };
+            for (index, row) in batch.rows().enumerate() {
+                match key_of(&mut self.evaluator, keys, row).await? {
+                    Some(key) => partitions.push(&key, row)?,
+                    None => partitions.push_anywhere(row)?,
+                }
+                if index % BATCH_ROWS == 0 {
+                    self.evaluator.runtime.breathe().await?;
+                }
+            }
+        }
+    }
+
+    /// Reads the right rows of just the keys that the left rows have; `None` if they do not fit into memory.
+    async fn look_up(&mut self, left: &[Batch]) -> SqlResult<Option<Table>> {
         let plan = self.plan.clone();
         let mut table = Table {
             rows: Batch::new(plan.right.layout().width()),
             ..Table::default()
         };
-        let Some(lookup) = &plan.lookup else { return Ok(table) };
+        let Some(lookup) = &plan.lookup else { return Ok(None) };
         let mut seen = ahash::AHashSet::new();
         let runtime = self.evaluator.runtime.clone();
         for row in left.iter().flat_map(Batch::rows) {
@@ -302,9 +416,13 @@ impl HashJoin {
             let mut operator = lookup.clone().open(&runtime, &self.evaluator.frame.with_outer(outer))?;
             while let Some(batch) = operator.next(BATCH_ROWS).await? {
                 self.add(&mut table, batch).await?;
+                if !self.reservation.fits(Allowance::Hash) {
+                    self.reservation.release();
+                    return Ok(None);
+                }
             }
             runtime.breathe().await?;
         }
-        Ok(table)
+        Ok(Some(table))
     }
 }

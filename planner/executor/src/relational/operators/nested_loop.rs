@@ -9,8 +9,9 @@ use crate::bound::JoinKind;
 use crate::eval::{Layout, Program};
 use crate::relational::batch::Batch;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::Reservation;
 use crate::relational::plan::{Operator, Plan, collect};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
 
 /// A compiled nested loop join; the right side is kept in memory.
 #[derive(Debug)]
@@ -133,7 +134,7 @@ impl Operator for NestedLoop {
                         break;
                     }
                     out.push_pair(left, right_row);
-                    if out.len() == rows_max {
+                    if out.is_full(rows_max) {
                         return Ok(Some(out));
                     }
                 }
@@ -147,7 +148,7 @@ impl Operator for NestedLoop {
             self.left_at += 1;
             self.right_at = 0;
             self.left_matched = false;
-            if out.len() == rows_max {
+            if out.is_full(rows_max) {
                 return Ok(Some(out));
             }
         }
@@ -171,8 +172,8 @@ impl NestedLoop {
         }
         let runtime = self.evaluator.runtime.clone();
         let mut operator = self.plan.right.clone().open(&runtime, &self.evaluator.frame)?;
-        let rows = Arc::new(collect(&mut *operator, &runtime, self.plan.right.layout().width()).await?);
-        self.reservation.grow(rows.size())?;
+        let width = self.plan.right.layout().width();
+        let rows = Arc::new(collect(&mut *operator, &runtime, width, &mut self.reservation).await?);
         if matches!(self.plan.kind, JoinKind::Right | JoinKind::Full) {
             self.right_matched = vec![false; rows.len()];
         }

@@ -10,6 +10,10 @@ use crate::relational::batch::Batch;
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
+use crate::types::size;
+
+/// Rows up to this size can be copied within the headroom of the memory budget.
+const CHECKED_BYTES_MIN: usize = 16 << 20;
 
 /// A compiled projection.
 #[derive(Debug)]
@@ -38,6 +42,8 @@ impl Plan for ProjectPlan {
             plan: self,
             input,
             evaluator,
+            pending: Batch::default(),
+            position: 0,
         }))
     }
 
@@ -54,18 +60,33 @@ struct ProjectOperator {
     plan: Arc<ProjectPlan>,
     input: Box<dyn Operator>,
     evaluator: Evaluator,
+    /// Input rows not yet projected, from `position` on.
+    pending: Batch,
+    position: usize,
 }
 
 #[async_trait]
 impl Operator for ProjectOperator {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
-        let Some(batch) = self.input.next(rows_max).await? else {
-            return Ok(None);
-        };
-        let mut values = Vec::with_capacity(self.plan.values.len() * batch.len());
-        for row in batch.rows() {
-            self.evaluator.eval_into(&self.plan.values, row, &mut values).await?;
+        if self.position == self.pending.len() {
+            let Some(batch) = self.input.next(rows_max).await? else {
+                return Ok(None);
+            };
+            (self.pending, self.position) = (batch, 0);
         }
-        Ok(Some(Batch::from_values(self.plan.values.len(), batch.len(), values)))
+        let width = self.plan.values.len();
+        let mut out = Batch::with_capacity(width, self.pending.len() - self.position);
+        let mut values = Vec::with_capacity(width);
+        while self.position < self.pending.len() && !out.is_full(rows_max) {
+            let row = self.pending.row(self.position);
+            self.evaluator.eval_into(&self.plan.values, row, &mut values).await?;
+            out.push(values.drain(..));
+            self.position += 1;
+        }
+        // Only the last row can be larger than a batch.
+        if out.estimated_size() > CHECKED_BYTES_MIN {
+            size::check_row(out.row(out.len() - 1))?;
+        }
+        Ok(Some(out))
     }
 }

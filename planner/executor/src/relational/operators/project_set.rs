@@ -13,7 +13,7 @@ use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
 use crate::routine::RoutineCall;
-use crate::types::is_row;
+use crate::types::{is_row, size};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// A compiled call of a function that gives rows.
@@ -83,6 +83,11 @@ impl SetCall {
             let rows = evaluator.runtime.modify.clone().call(call).await?;
             return Ok(Box::new(rows.into_iter().map(Ok)));
         }
+        if crate::eval::waits_for_lock(self.function) {
+            let session = evaluator.runtime.session.clone();
+            let value = session.call_waiting(self.function.name, &args).await?;
+            return Ok(Box::new(std::iter::once(Ok(vec![value]))));
+        }
         let types = CallTypes {
             args: &types,
             result: self.result,
@@ -91,8 +96,12 @@ impl SetCall {
             types,
             session: &*evaluator.runtime.session,
         };
+        let _room = size::admit_call(&args, self.result)?;
         match self.function.body {
-            Body::Set(body) => Ok(Box::new(body(&mut context, &args)?.into_iter().map(Ok))),
+            Body::Set(body) => {
+                let _room = size::admit_pieces(args.iter().map(piece_count).sum())?;
+                Ok(Box::new(body(&mut context, &args)?.into_iter().map(Ok)))
+            }
             Body::Rows(body) => body(&mut context, &args),
             Body::Scalar(body) => Ok(Box::new(std::iter::once(Ok(vec![body(&mut context, &args)?])))),
             Body::Aggregate(_) | Body::Window | Body::Routine => Err(SqlError::new(
@@ -126,6 +135,16 @@ impl SetCall {
         }
         row.resize(self.width, Datum::Null);
         row
+    }
+}
+
+/// About how many rows a function makes that takes a value apart.
+fn piece_count(value: &Datum) -> usize {
+    match value {
+        Datum::Array(array) => array.elements.len(),
+        Datum::Jsonb(document) if !document.view().is_scalar() => document.view().len(),
+        Datum::Json(text) => text.bytes().filter(|byte| *byte == b',').count(),
+        _ => 0,
     }
 }
 
@@ -200,7 +219,7 @@ impl Operator for ProjectSet {
         loop {
             if let Some(expansion) = &mut self.current {
                 let mut is_done = false;
-                while !is_done && out.len() < rows_max {
+                while !is_done && !out.is_full(rows_max) {
                     values.clear();
                     values.extend_from_slice(&expansion.row);
                     is_done = true;
@@ -222,7 +241,7 @@ impl Operator for ProjectSet {
                     }
                     out.push_slice(&values);
                 }
-                if out.len() == rows_max {
+                if out.is_full(rows_max) {
                     return Ok(Some(out));
                 }
                 self.current = None;

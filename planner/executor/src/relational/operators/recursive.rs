@@ -11,9 +11,10 @@ use crate::eval::order::KeyValues;
 use crate::eval::{Layout, Program};
 use crate::relational::batch::Batch;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::Reservation;
 use crate::relational::operators::cte::CteBuffer;
 use crate::relational::plan::{Operator, Plan};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
 
 /// A compiled recursive definition.
 #[derive(Debug)]
@@ -49,6 +50,7 @@ impl Plan for RecursivePlan {
             working,
             seen: AHashSet::new(),
             reservation,
+            rounds: [Reservation::new(runtime), Reservation::new(runtime)],
         }))
     }
 
@@ -70,6 +72,8 @@ struct Recursive {
     working: Batch,
     seen: AHashSet<KeyValues>,
     reservation: Reservation,
+    /// Memory of the rows of this round, and of those of the last one.
+    rounds: [Reservation; 2],
 }
 
 #[async_trait]
@@ -83,6 +87,8 @@ impl Operator for Recursive {
                     return Ok(None);
                 }
                 let working = std::mem::replace(&mut self.working, Batch::new(plan.layout.width()));
+                self.rounds.swap(0, 1);
+                self.rounds[0].release();
                 let mut frame = self.evaluator.frame.clone();
                 frame.ctes = frame.ctes.with(plan.id, CteBuffer::full(working));
                 self.current = plan.step.clone().open(&self.evaluator.runtime, &frame)?;
@@ -90,6 +96,7 @@ impl Operator for Recursive {
             };
             let batch = if plan.all { batch } else { self.unseen(batch).await? };
             if !batch.is_empty() {
+                self.rounds[0].hold(batch.values())?;
                 self.working.append(batch.clone());
                 return Ok(Some(batch));
             }
@@ -108,7 +115,8 @@ impl Recursive {
                 out.push_slice(row);
             }
         }
-        self.reservation.grow(out.size())?;
+        self.reservation.count(out.len() * size_of::<KeyValues>());
+        self.reservation.hold(out.values())?;
         Ok(out)
     }
 }

@@ -12,11 +12,12 @@ use txn::{IndexId, Key, KeyRange, LockWait, Selection, TableId};
 
 use crate::SqlResult;
 use crate::bound::{ColumnId, RelationRef};
+use crate::counters::RelationEvent;
 use crate::eval::{Layout, Program};
 use crate::explain::node::Measure;
 use crate::relational::access::{Access, Target};
 use crate::relational::adaptive::take_begun;
-use crate::relational::batch::Batch;
+use crate::relational::batch::{BATCH_BYTES, Batch};
 use crate::relational::conditions::ScanConditions;
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::operators::lock_rows::lock_timeout;
@@ -25,6 +26,7 @@ use crate::relational::read_locks::{ReadLocks, is_bounded};
 use crate::relational::read_paths::QueryReads;
 use crate::relational::runtime::{Frame, Runtime};
 use crate::relational::source::RowSource;
+use crate::session::ExecutionSession;
 
 /// A compiled scan.
 #[derive(Debug)]
@@ -73,6 +75,7 @@ impl Plan for ScanPlan {
             state: State::Closed,
             selection: Selection::default(),
             pending: Vec::new().into_iter(),
+            unread: Vec::new().into_iter(),
             locks: None,
         }))
     }
@@ -93,6 +96,8 @@ struct ScanOperator {
     /// What is wanted of the rows of ranges.
     selection: Selection,
     pending: std::vec::IntoIter<(Key, Row)>,
+    /// Keys that were found, and locked if need be, whose rows are still to be read.
+    unread: std::vec::IntoIter<Key>,
     /// SERIALIZABLE: locks to take on rows before they are read.
     locks: Option<ReadLocks>,
 }
@@ -145,7 +150,7 @@ impl Operator for ScanOperator {
                 }
                 if passes {
                     batch.push(plan.slots.iter().map(|slot| row[*slot].clone()));
-                    if batch.len() == rows_max {
+                    if batch.is_full(rows_max) {
                         return Ok(Some(batch));
                     }
                 } else if let Some(measure) = &plan.measure {
@@ -170,6 +175,9 @@ const KEYS_PER_FETCH: usize = 256;
 
 impl ScanOperator {
     async fn fetch(&mut self, rows_max: usize) -> SqlResult<Option<Vec<(Key, Row)>>> {
+        if self.unread.len() > 0 {
+            return self.read_keys().await.map(Some);
+        }
         if let State::Closed = self.state {
             self.state = self.start().await?;
         }
@@ -216,13 +224,22 @@ impl ScanOperator {
         if let Some(locks) = &self.locks {
             keys = locks.lock_rows(keys).await?;
         }
-        let mut rows = Vec::with_capacity(keys.len());
-        for key in keys {
-            if let Some(row) = source.get(table, &key).await? {
+        self.unread = keys.into_iter();
+        self.read_keys().await.map(Some)
+    }
+
+    /// Reads the rows of unread keys, until they fill the bytes of a batch.
+    async fn read_keys(&mut self) -> SqlResult<Vec<(Key, Row)>> {
+        let (mut rows, mut bytes) = (Vec::with_capacity(self.unread.len()), 0);
+        while bytes < BATCH_BYTES
+            && let Some(key) = self.unread.next()
+        {
+            if let Some(row) = self.evaluator.runtime.source.get(self.plan.table.id, &key).await? {
+                bytes += row.iter().map(Datum::estimated_size).sum::<usize>();
                 rows.push((key, row));
             }
         }
-        Ok(Some(rows))
+        Ok(rows)
     }
 
     async fn start(&mut self) -> SqlResult<State> {
@@ -237,6 +254,7 @@ impl ScanOperator {
             });
         }
         let runtime = self.evaluator.runtime.clone();
+        plan.count_scan(&*runtime.session);
         let targets = plan
             .access
             .targets(&plan.table, &runtime.eval_context(&self.evaluator.frame))?;
@@ -307,6 +325,8 @@ impl ScanOperator {
             count += keys.len();
             early.push_back(keys);
             if count > ENTRIES_MAX {
+                let session = &self.evaluator.runtime.session;
+                session.count(self.plan.table.id, RelationEvent::Scan);
                 self.selection = self.wanted();
                 let whole = source.scan(self.plan.table.id, &self.selection, KeyRange::default(), false);
                 self.state = State::Rows(whole, Vec::new().into_iter());
@@ -360,6 +380,15 @@ impl Entries {
 }
 
 impl ScanPlan {
+    /// Counts one scan of the table, or of the index that it is read by.
+    pub fn count_scan(&self, session: &dyn ExecutionSession) {
+        let relation = match &self.access {
+            Access::Full => self.table.id,
+            Access::Index(access) => access.index,
+        };
+        session.count(relation, RelationEvent::Scan);
+    }
+
     /// The stored row in full width, with its key and the table's oid behind.
     pub fn extend(&self, key: Key, row: Row) -> Row {
         extend(self.table.id, &self.missing, key, row)

@@ -8,8 +8,9 @@ use storage::Datum;
 use crate::SqlResult;
 use crate::eval::{Layout, SubqueryRows};
 use crate::relational::batch::{BATCH_ROWS, Batch};
+use crate::relational::memory::Reservation;
 use crate::relational::plan::{Operator, Plan};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
 
 /// Rows beyond which the input is read again instead of kept.
 const SPOOLED_ROWS_MAX: usize = 100_000;
@@ -97,7 +98,7 @@ impl Operator for Writer {
         match self.input.next(rows_max).await? {
             Some(batch) => {
                 if let Some(rows) = &mut self.rows {
-                    if rows.len() + batch.len() > SPOOLED_ROWS_MAX || self.reservation.grow(batch.size()).is_err() {
+                    if rows.len() + batch.len() > SPOOLED_ROWS_MAX || self.reservation.hold(batch.values()).is_err() {
                         self.rows = None;
                         self.reservation.release();
                     } else {

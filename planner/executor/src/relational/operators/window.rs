@@ -12,10 +12,11 @@ use crate::eval::{Layout, Program};
 use crate::relational::accumulate::AggregateProgram;
 use crate::relational::batch::Batch;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::memory::Reservation;
 use crate::relational::operators::frame::{FrameProgram, FrameRows, Partition, ResolvedFrame};
 use crate::relational::operators::sort::{KeyProgram, compare_keys};
 use crate::relational::plan::{Operator, Plan, collect};
-use crate::relational::runtime::{Frame, Reservation, Runtime};
+use crate::relational::runtime::{Frame, Runtime};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Compiled window functions.
@@ -131,8 +132,10 @@ impl Operator for WindowOperator {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
         if let Some(mut input) = self.input.take() {
             let runtime = self.evaluator.runtime.clone();
-            let rows = collect(&mut *input, &runtime, self.plan.input.layout().width()).await?;
-            self.reservation.grow(rows.size() * 2)?;
+            let width = self.plan.input.layout().width();
+            let rows = collect(&mut *input, &runtime, width, &mut self.reservation).await?;
+            self.reservation.count(rows.len() * 2 * size_of::<Keyed>());
+            self.reservation.require()?;
             self.output = self.compute(rows).await?.into_iter();
         }
         self.evaluator.runtime.check()?;
@@ -158,6 +161,7 @@ impl WindowOperator {
     async fn compute(&mut self, input: Batch) -> SqlResult<Vec<Vec<Datum>>> {
         let plan = self.plan.clone();
         let width = plan.layout.width();
+        let runtime = self.evaluator.runtime.clone();
         let mut rows: Vec<Vec<Datum>> = input.into_rows();
         for row in &mut rows {
             row.resize(width, Datum::Null);
@@ -173,6 +177,7 @@ impl WindowOperator {
                 for key in &window.order {
                     order.push(self.evaluator.eval(&key.value, &row).await?);
                 }
+                runtime.budget.check_heap()?;
                 keyed.push(Keyed { partition, order, row });
             }
             keyed.sort_by(|left, right| {
@@ -222,10 +227,11 @@ impl WindowOperator {
         let mut args = Vec::with_capacity(rows.len());
         for row in rows {
             args.push(aggregate.arguments(&mut self.evaluator, row).await?);
+            self.evaluator.runtime.budget.check_heap()?;
         }
         let runtime = self.evaluator.runtime.clone();
         let run_frame = self.evaluator.frame.clone();
-        let frame = call.frame.resolve(&runtime.eval_context(&run_frame))?;
+        let frame = call.frame.resolve(&mut self.evaluator).await?;
         let grows = call.frame.only_grows();
         let mut state = crate::relational::accumulate::GroupState::new(aggregate);
         let mut fed = 0;
@@ -253,6 +259,7 @@ impl WindowOperator {
                 }
             }
             let value = state.finish(aggregate, &runtime.eval_context(&run_frame))?;
+            runtime.budget.check_heap()?;
             last = Some((seen, value.clone()));
             values.push(value);
         }
@@ -267,8 +274,7 @@ impl WindowOperator {
     ) -> SqlResult<Vec<Datum>> {
         let count = rows.len();
         let runtime = self.evaluator.runtime.clone();
-        let run_frame = self.evaluator.frame.clone();
-        let frame = call.frame.resolve(&runtime.eval_context(&run_frame))?;
+        let frame = call.frame.resolve(&mut self.evaluator).await?;
         let mut values = Vec::with_capacity(count);
         let buckets = match call.kind {
             WindowKind::Ntile => self.bucket_count(call, &rows[0]).await?,

@@ -454,7 +454,10 @@ impl World {
     /// A transaction whose wait ended badly: a deadlock's victim lives on with what it has, others are rolled back.
     fn aborted(&mut self, txn: TxnId, reason: &AbortReason) {
         match reason {
-            AbortReason::Deadlock(_) | AbortReason::Died { .. } | AbortReason::AddOutOfRange => {}
+            AbortReason::Deadlock(_)
+            | AbortReason::Died { .. }
+            | AbortReason::AddOutOfRange
+            | AbortReason::AddTargetGone => {}
             AbortReason::Wounded { .. } | AbortReason::Lost => self.release(txn),
         }
     }

@@ -288,6 +288,7 @@ impl Script {
             AbortReason::Died { older } => format!("dies for t{older}"),
             AbortReason::Lost => "locks lost".into(),
             AbortReason::AddOutOfRange => "sum out of range".into(),
+            AbortReason::AddTargetGone => "the number is gone".into(),
         }
     }
 

@@ -1,0 +1,130 @@
+//! Apply: turns the values that an UPDATE assigns to a locked row into a delta.
+//!
+//! The locks so far are for the paths that the statement names. A write can turn out wider: `jsonb_set(doc, '{a}', NULL)` makes
+//! the whole document NULL, and `doc || '{"a": 1}'` appends to an array. Generated columns, indexes and constraints on other
+//! paths of the document must then follow, so their locks are taken here, and the row is read again.
+
+use storage::{Datum, Path, Row};
+use txn::{Key, Mode, RowPart, TxnError};
+
+use super::delta::operations;
+use super::derive;
+use super::footprint::{Derived, Extent};
+use super::run::Runner;
+use super::target::{self, LockedTarget};
+use super::writer::{Change, row_lock};
+use crate::bound::Assignment;
+use crate::{SqlError, SqlResult, SqlState};
+
+/// A row before and after an UPDATE, and where they differ.
+struct Rewrite {
+    old: Row,
+    new: Row,
+    paths: Vec<Path>,
+}
+
+impl Runner<'_> {
+    /// Writes the new values of a locked row. Gives the table and the row; `None` if it belongs to another partition, which
+    /// writes nothing.
+    pub(super) async fn apply(
+        &mut self,
+        locked: LockedTarget,
+        derived: &[Derived<'_>],
+        assignments: &[Assignment],
+        values: Vec<Datum>,
+    ) -> SqlResult<Option<(u32, Row)>> {
+        let LockedTarget {
+            key,
+            row: old,
+            stored_width,
+            additions,
+            ..
+        } = locked;
+        let mut new = old.clone();
+        for (assignment, value) in assignments.iter().zip(values) {
+            new[assignment.column as usize] = value;
+        }
+        let paths = target::resolve_all(derived, Some(&old), &additions);
+        let mut rewrite = Rewrite { old, new, paths };
+        if derived.iter().any(|derived| !derived.paths.is_empty()) {
+            self.widen(&key, derived, &mut rewrite).await?;
+        }
+        let Rewrite { old, mut new, paths } = rewrite;
+        let program = self.program.clone();
+        program.generate(&mut new, &self.writer.eval_context())?;
+        let is_partition_key = |assignment: &Assignment| self.partition_columns.contains(&assignment.column);
+        if assignments.iter().any(is_partition_key) && !self.writer.belongs(&program, &new)? {
+            return Ok(None);
+        }
+        program.check(&new, &self.writer.eval_context()).map_err(|error| {
+            super::violation::with_assigned(error, assignments, &program.table, &new, &self.writer.eval_context())
+        })?;
+        let change = Change {
+            paths: &paths,
+            additions: &target::added(derived, &additions),
+            old: &old,
+            stored_width,
+            new: new.clone(),
+        };
+        self.writer.update(&program, &key, change).await?;
+        Ok(Some((program.table.id, new)))
+    }
+
+    /// Extends a write to what it changes beyond the paths that the statement names.
+    async fn widen(&self, key: &Key, derived: &[Derived<'_>], rewrite: &mut Rewrite) -> SqlResult<()> {
+        let Rewrite { old, new, paths } = rewrite;
+        let becomes_null = |at: usize| new[at].is_null() && !old[at].is_null();
+        let nulled = derived
+            .iter()
+            .filter(|derived| !derived.paths.is_empty() && becomes_null(usize::from(derived.column)));
+        let mut written: Vec<Path> = nulled.map(|derived| Path::column(derived.column)).collect();
+        let mut read = Vec::new();
+        for dependent in &self.program.dependents {
+            let is_foreseen = dependent.is_touched(|path| derived.iter().any(|derived| derived.touches(path)));
+            let is_written = |path: &Path| paths.iter().chain(&written).any(|written| written.overlaps(path));
+            if !is_foreseen && dependent.is_touched(is_written) {
+                read.extend(dependent.reads.iter().cloned());
+                written.extend(dependent.generates.map(Path::column));
+            }
+        }
+        if written.is_empty() && read.is_empty() {
+            return Ok(());
+        }
+        *paths = derive::minimal(paths.iter().chain(&written).cloned().collect());
+        if self.extent(derived) == Extent::Paths {
+            Box::pin(self.lock_and_rebase(key, &written, &read, rewrite)).await?;
+        }
+        Ok(())
+    }
+
+    /// Locks more paths of a row, and makes the same change to the row as it is then (PROTOCOL.md L4).
+    async fn lock_and_rebase(
+        &self,
+        key: &Key,
+        written: &[Path],
+        read: &[Path],
+        rewrite: &mut Rewrite,
+    ) -> SqlResult<()> {
+        let table = self.program.table.id;
+        let is_covered = |path: &&Path| rewrite.paths.iter().any(|written| derive::covers(written, path));
+        let read = derive::minimal(read.iter().filter(|path| !is_covered(path)).cloned().collect());
+        let exclusive = written.iter().map(|path| (path, Mode::Exclusive));
+        let requests = exclusive.chain(read.iter().map(|path| (path, Mode::Shared)));
+        let requests = requests.map(|(path, mode)| row_lock(table, key, RowPart::Path(path.clone()), mode));
+        self.writer.lock(requests.collect()).await?;
+        let looked_at = derive::minimal(read.iter().chain(&rewrite.paths).cloned().collect());
+        let newest = self.context.transaction.read_locked(table, key, &looked_at).await?;
+        // A lock that was converted from A did not hold the row meanwhile.
+        let mut old = newest.row.ok_or_else(|| {
+            SqlError::new(
+                SqlState::SERIALIZATION_FAILURE,
+                "could not serialize access due to concurrent delete",
+            )
+        })?;
+        self.program.complete(&mut old);
+        let mut new = old.clone();
+        storage::path::apply_all(&mut new, &operations(&rewrite.paths, &rewrite.new)).map_err(TxnError::from)?;
+        (rewrite.old, rewrite.new) = (old, new);
+        Ok(())
+    }
+}

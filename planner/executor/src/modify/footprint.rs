@@ -1,0 +1,213 @@
+//! Footprint: which paths of its target row a statement reads and writes, and how much of the row it locks for that
+//! (PROTOCOL.md L2, L3, L5). It is derived once a statement, from expressions alone.
+
+use storage::Path;
+use txn::Isolation;
+
+use super::add::{self, Addition};
+use super::derive::{self, PathWrite, Target};
+use super::run::Runner;
+use crate::bound::Assignment;
+use crate::catalog::{ConstraintKind, LockGranularity};
+use crate::partition::Mapping;
+
+/// How much of a row a statement locks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Extent {
+    /// The columns and paths that it reads and writes.
+    Paths,
+    /// All columns: PostgreSQL's FOR NO KEY UPDATE.
+    Data,
+    /// The row and its identity: FOR UPDATE.
+    Row,
+}
+
+/// What one assignment writes.
+pub(super) struct Derived<'e> {
+    /// Its column.
+    pub column: u16,
+    /// Whether it is a generated column that follows from the assignments.
+    pub is_generated: bool,
+    /// Paths inside of the column; none means the whole column.
+    pub paths: Vec<PathWrite>,
+    /// The addition it is, with the place of its amount among the statement's amounts.
+    pub addition: Option<(usize, Addition<'e>)>,
+}
+
+impl Derived<'_> {
+    /// Whether the assignment may change what lies at a path. An addition is no narrower than a plain write here: it may become
+    /// one later, and `apply` relies on the answer that `derive` got.
+    pub(super) fn touches(&self, path: &Path) -> bool {
+        if self.column != path.column {
+            return false;
+        }
+        self.paths.is_empty() || self.paths.iter().any(|write| write.reach(self.column).overlaps(path))
+    }
+}
+
+impl Runner<'_> {
+    /// What the assignments write, and (added to `read`) what they read of the target row.
+    pub(super) fn derive<'e>(
+        &self,
+        assignments: &'e [Assignment],
+        target: Target<'_>,
+        read: &mut Vec<Path>,
+    ) -> Vec<Derived<'e>> {
+        let mut derived: Vec<Derived<'e>> = Vec::with_capacity(assignments.len());
+        // An increment is a write like any other to REPEATABLE READ, unless the table asks otherwise.
+        let may_add = self.context.transaction.isolation() != Isolation::RepeatableRead
+            || self.granularity() == LockGranularity::Column;
+        for assignment in assignments {
+            let ty = self.program.table.columns[assignment.column as usize].ty;
+            let addition = add::addition(assignment.column, ty, &assignment.value, target).filter(|_| may_add);
+            let paths = match derive::writes(assignment.column, &assignment.value, target) {
+                Some((paths, inputs)) => {
+                    if addition.is_none() {
+                        for input in inputs {
+                            read.extend(derive::reads_with(input, target));
+                        }
+                    }
+                    paths
+                }
+                None => {
+                    if addition.is_none() {
+                        read.extend(derive::reads_with(&assignment.value, target));
+                    }
+                    Vec::new()
+                }
+            };
+            derived.push(Derived {
+                column: assignment.column,
+                is_generated: false,
+                paths,
+                addition: addition.map(|addition| (0, addition)),
+            });
+        }
+        for dependent in &self.program.dependents {
+            if dependent.is_touched(|path| derived.iter().any(|derived| derived.touches(path))) {
+                read.extend(dependent.reads.iter().cloned());
+                derived.extend(dependent.generates.map(|column| Derived {
+                    column,
+                    is_generated: true,
+                    paths: Vec::new(),
+                    addition: None,
+                }));
+            }
+        }
+        if !self.modify.returning.is_empty() {
+            let row_columns = self.row_columns.clone();
+            let target = Target {
+                columns: &row_columns,
+                parameters: target.parameters,
+            };
+            for (_, expr) in &self.modify.returning {
+                read.extend(derive::reads_with(expr, target));
+            }
+        }
+        self.drop_seen_additions(&mut derived, assignments, target, read);
+        // The primary key cannot change without X on the whole row, which every path lock excludes.
+        read.retain(|path| !self.program.primary_key.contains(&path.column));
+        *read = derive::minimal(std::mem::take(read));
+        derived
+    }
+
+    /// Additions to what the statement or a constraint looks at become plain writes (PROTOCOL.md L5).
+    fn drop_seen_additions<'e>(
+        &self,
+        derived: &mut [Derived<'e>],
+        assignments: &'e [Assignment],
+        target: Target<'_>,
+        read: &mut Vec<Path>,
+    ) {
+        // One demotion reads more, which may demote another.
+        while let Some(seen) = (0..derived.len()).find(|at| self.is_seen(derived, *at, read)) {
+            derived[seen].addition = None;
+            let assignment = &assignments[seen];
+            match derive::writes(assignment.column, &assignment.value, target) {
+                Some((_, inputs)) => inputs
+                    .into_iter()
+                    .for_each(|input| read.extend(derive::reads_with(input, target))),
+                None => read.extend(derive::reads_with(&assignment.value, target)),
+            }
+        }
+        let additions = derived.iter_mut().filter_map(|derived| derived.addition.as_mut());
+        for (at, (place, _)) in additions.enumerate() {
+            *place = at;
+        }
+    }
+
+    /// Whether anything looks at, or writes otherwise, what an addition adds to.
+    fn is_seen(&self, derived: &[Derived<'_>], at: usize, read: &[Path]) -> bool {
+        let Some((_, addition)) = &derived[at].addition else {
+            return false;
+        };
+        let column = addition.path.column;
+        let others = derived.iter().enumerate().filter(|(other, _)| *other != at);
+        let is_written = others.into_iter().any(|(_, other)| other.column == column);
+        let is_key = self.program.primary_key.contains(&column)
+            || self.program.table.constraints.iter().any(|constraint| {
+                matches!(&constraint.kind, ConstraintKind::Foreign { columns, .. } if columns.contains(&column))
+            })
+            || self.is_referenced(column);
+        is_written || is_key || read.iter().any(|path| path.overlaps(&addition.path))
+    }
+
+    /// Whether a foreign key of another table names the column.
+    fn is_referenced(&self, column: u16) -> bool {
+        let catalog = &self.context.catalog;
+        let names = |table: u32, column: u16| {
+            let children = catalog.referencing.get(&table).into_iter().flatten();
+            children
+                .filter_map(|child| catalog.relations.get(child))
+                .flat_map(|child| &child.constraints)
+                .any(|constraint| {
+                    matches!(&constraint.kind, ConstraintKind::Foreign { table: parent, referenced, .. }
+                        if *parent == table && referenced.contains(&column))
+                })
+        };
+        let own = &self.program.table;
+        let in_ancestor = |ancestor: u32| {
+            let parent = catalog.relations.get(&ancestor);
+            let place = parent.and_then(|parent| Mapping::between(parent, own).origin(column));
+            place.is_some_and(|place| names(ancestor, place))
+        };
+        names(own.id, column) || catalog.ancestors_of(own.id).into_iter().any(in_ancestor)
+    }
+
+    /// Whether assignments may send a row to another place: under another key, or to another partition.
+    pub(super) fn moves(&self, derived: &[Derived<'_>]) -> bool {
+        let is_key =
+            |column: &u16| self.program.primary_key.contains(column) || self.partition_columns.contains(column);
+        derived.iter().any(|derived| is_key(&derived.column))
+    }
+
+    pub(super) fn granularity(&self) -> LockGranularity {
+        self.context.catalog.lock_granularity(&self.program.table)
+    }
+
+    /// How much of a row the assignments lock (PROTOCOL.md L2).
+    pub(super) fn extent(&self, derived: &[Derived<'_>]) -> Extent {
+        let writes_paths = |derived: &Derived<'_>| derived.is_generated || !derived.paths.is_empty();
+        match self.granularity() {
+            _ if self.moves(derived) => Extent::Row,
+            LockGranularity::Column => Extent::Paths,
+            LockGranularity::Path if derived.iter().all(writes_paths) => Extent::Paths,
+            LockGranularity::Path | LockGranularity::Row => Extent::Data,
+        }
+    }
+}
+
+/// The paths a statement may write, as far as its text says: what SERIALIZABLE locks before it looks for rows.
+pub(super) fn written_paths(derived: &[Derived<'_>]) -> Vec<Path> {
+    let mut paths = Vec::new();
+    for derived in derived.iter().filter(|derived| derived.addition.is_none()) {
+        if derived.paths.is_empty() {
+            paths.push(Path::column(derived.column));
+        }
+        for write in &derived.paths {
+            let steps = write.steps.iter().map_while(|text| derive::step(text));
+            paths.push(Path::new(derived.column, steps));
+        }
+    }
+    derive::minimal(paths)
+}

@@ -1,0 +1,129 @@
+//! Where PostgreSQL 15's conversions differ from the WHATWG tables, found by converting every byte sequence with both.
+//!
+//! A code is the bytes of a character read as a big-endian number.
+
+use std::ops::RangeInclusive;
+
+/// The differences of one encoding.
+pub(super) struct Corrections {
+    /// Codes without a character.
+    pub unassigned: &'static [RangeInclusive<u32>],
+    /// Consecutive codes of consecutive characters, with the first code point.
+    pub runs: &'static [(RangeInclusive<u32>, u32)],
+    /// Consecutive codes of any characters: the first code, and the code points.
+    pub lists: &'static [(u32, &'static [u16])],
+    /// Characters that are written as the code of a similar one.
+    pub fallbacks: &'static [(char, u32)],
+}
+
+impl Corrections {
+    /// The character of a code, if it is another than WHATWG's.
+    pub(super) fn replacement(&self, code: u32) -> Option<char> {
+        let run = self.runs.iter().find(|(codes, _)| codes.contains(&code));
+        let in_run = run.map(|(codes, first)| first + (code - codes.start()));
+        let in_list = |(first, points): &(u32, &[u16])| points.get(code.checked_sub(*first)? as usize).copied();
+        char::from_u32(in_run.or_else(|| self.lists.iter().find_map(in_list).map(u32::from))?)
+    }
+}
+
+pub(super) const NONE: Corrections = Corrections {
+    unassigned: &[],
+    runs: &[],
+    lists: &[],
+    fallbacks: &[],
+};
+
+pub(super) const WIN1255: Corrections = Corrections {
+    unassigned: &[0xca..=0xca],
+    ..NONE
+};
+
+pub(super) const KOI8U: Corrections = Corrections {
+    lists: &[(0xae, &[0x255d]), (0xbe, &[0x256c])],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const EUC_JP: Corrections = Corrections {
+    unassigned: &[0xf9a1..=0xfcfe, 0x8fa2b7..=0x8fa2b7],
+    runs: &[(0x8ff3f3..=0x8ff3fc, 0x2170), (0x8ff4a1..=0x8ff4a8, 0x2162), (0x8ff4d5..=0x8ff4d8, 0xfa18)],
+    lists: &[
+        (0x8fa2c3, &[0xffe4]), (0x8ff3fd, &[0x2160, 0x2161]),
+        (0x8ff4a9, &[0xff07, 0xff02, 0x3231, 0x2116, 0x2121, 0x70bb, 0x4efc, 0x50f4, 0x51ec, 0x5307, 0x5324, 0xfa0e]),
+        (0x8ff4b5, &[0x548a, 0x5759, 0xfa0f, 0xfa10, 0x589e, 0x5bec, 0x5cf5, 0x5d53, 0xfa11, 0x5fb7, 0x6085, 0x6120]),
+        (0x8ff4c1, &[0x654e, 0x663b, 0x6665, 0xfa12, 0xf929, 0x6801, 0xfa13, 0xfa14, 0x6a6b, 0x6ae2, 0x6df8, 0x6df2]),
+        (0x8ff4cd, &[0x7028, 0xfa15, 0xfa16, 0x7501, 0x7682, 0x769e, 0xfa17, 0x7930]),
+        (0x8ff4d9, &[0x7ae7, 0xfa1c, 0xfa1d, 0x7da0, 0x7dd6, 0xfa1e, 0x8362, 0xfa1f, 0x85b0, 0xfa20, 0xfa21, 0x8807]),
+        (0x8ff4e5, &[0xfa22, 0x8b7f, 0x8cf4, 0x8d76, 0xfa23, 0xfa24, 0xfa25, 0x90de, 0xfa26, 0x9115, 0xfa27, 0xfa28]),
+        (0x8ff4f1, &[0x9592, 0xf9dc, 0xfa29, 0x973b, 0x974d, 0x9751, 0xfa2a, 0xfa2b, 0xfa2c, 0x999e, 0x9ad9, 0x9b72]),
+        (0x8ff4fd, &[0xfa2d, 0x9ed1]),
+    ],
+    fallbacks: &[('\u{a6}', 0x8fa2c3)],
+};
+
+#[rustfmt::skip]
+pub(super) const EUC_CN: Corrections = Corrections {
+    unassigned: &[0xa2a1..=0xa2aa, 0xa2e3..=0xa2e3, 0xa6d9..=0xa6f5, 0xa8bb..=0xa8c0],
+    lists: &[(0xa1a4, &[0x30fb]), (0xa1aa, &[0x2015])],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const EUC_KR: Corrections = Corrections {
+    lists: &[(0xa2e8, &[0x327e])],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const SJIS: Corrections = Corrections {
+    fallbacks: &[
+        ('\u{a2}', 0x8191), ('\u{a3}', 0x8192), ('\u{a5}', 0x5c), ('\u{ac}', 0x81ca), ('\u{2016}', 0x8161),
+        ('\u{203e}', 0x7e), ('\u{2212}', 0x817c), ('\u{301c}', 0x8160),
+    ],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const BIG5: Corrections = Corrections {
+    unassigned: &[0x8740..=0xa0fe, 0xa3c0..=0xa3e1, 0xc7fd..=0xc8fe, 0xf9dd..=0xfefe],
+    runs: &[
+        (0xc6a5..=0xc6f7, 0x3041), (0xc6f8..=0xc6fe, 0x30a1), (0xc740..=0xc77e, 0x30a8), (0xc7a1..=0xc7b0, 0x30e7),
+        (0xc7b4..=0xc7ba, 0x0416), (0xc7bb..=0xc7cd, 0x0423), (0xc7cf..=0xc7e8, 0x0436), (0xc7e9..=0xc7f2, 0x2460),
+        (0xc7f3..=0xc7fc, 0x2474),
+    ],
+    lists: &[
+        (0xa145, &[0x2022]), (0xa14e, &[0xff64]), (0xa15a, &[0xfffd]), (0xa1c2, &[0x203e, 0xfffd]), (0xa1c5, &[0xfffd]),
+        (0xa1e3, &[0x223c]), (0xa1f2, &[0x2641, 0x2609]), (0xa1fe, &[0xfffd]), (0xa240, &[0xfffd, 0xff0f, 0xff3c]),
+        (0xa244, &[0x00a5]), (0xa246, &[0x00a2, 0x00a3]), (0xa2cc, &[0xfffd]), (0xa2ce, &[0xfffd]),
+        (0xc6a1, &[0x30fe, 0x309d, 0x309e, 0x3005]), (0xc7b1, &[0x0414, 0x0415, 0x0401]), (0xc7ce, &[0x0451]),
+    ],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const GBK: Corrections = Corrections {
+    unassigned: &[
+        0xa2e3..=0xa2e3, 0xa3a0..=0xa3a0, 0xa6d9..=0xa6df, 0xa6ec..=0xa6ed, 0xa6f3..=0xa6f3, 0xa8bc..=0xa8bc,
+        0xa8bf..=0xa8bf, 0xa989..=0xa995, 0xfe50..=0xfea0,
+    ],
+    fallbacks: &[('\u{20ac}', 0x80)],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const UHC: Corrections = Corrections {
+    runs: &[(0xc9a1..=0xc9fe, 0xe000), (0xfea1..=0xfefe, 0xe05e)],
+    lists: &[(0xa2e8, &[0x327e])],
+    ..NONE
+};
+
+#[rustfmt::skip]
+pub(super) const GB18030: Corrections = Corrections {
+    runs: &[(0xa6d9..=0xa6df, 0xe78d)],
+    lists: &[
+        (0xa3a0, &[0xe5e5]), (0xa6ec, &[0xe794, 0xe795]), (0xa6f3, &[0xe796]), (0xa8bc, &[0xe7c7]), (0xfe59, &[0xe81e]),
+        (0xfe61, &[0xe826]), (0xfe66, &[0xe82b, 0xe82c]), (0xfe6d, &[0xe832]), (0xfe7e, &[0xe843]), (0xfe90, &[0xe854]),
+        (0xfea0, &[0xe864]), (0x8135f437, &[0x1e3f]),
+    ],
+    ..NONE
+};

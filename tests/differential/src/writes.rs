@@ -1,0 +1,43 @@
+//! The kinds of write that a statement or a transaction has made, as far as the rules of comparison depend on them.
+
+use crate::history::Effect;
+use crate::wire::{Reply, Request};
+
+/// What was written. The generator calls every primary key `id`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Writes {
+    pub has_rows: bool,
+    pub has_paths: bool,
+    pub assigns_key: bool,
+    pub may_free_key: bool,
+    pub may_take_key: bool,
+}
+
+impl Writes {
+    /// What one statement has written.
+    pub fn of(effect: Effect, request: &Request, reply: &Reply) -> Writes {
+        if !matches!(effect, Effect::Write | Effect::PathWrite) || reply.tag.ends_with(" 0") {
+            return Writes::default();
+        }
+        let has = |words: &str| request.text.contains(words);
+        let assigns_key = has("SET id = ") || has(", id = ");
+        Writes {
+            has_rows: true,
+            has_paths: effect == Effect::PathWrite,
+            assigns_key,
+            may_free_key: assigns_key || has("DELETE"),
+            may_take_key: assigns_key || has("INSERT"),
+        }
+    }
+
+    /// What both have written.
+    pub fn and(self, other: Writes) -> Writes {
+        Writes {
+            has_rows: self.has_rows || other.has_rows,
+            has_paths: self.has_paths || other.has_paths,
+            assigns_key: self.assigns_key || other.assigns_key,
+            may_free_key: self.may_free_key || other.may_free_key,
+            may_take_key: self.may_take_key || other.may_take_key,
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! Runs [`libfuzzer::json::check`] under libFuzzer.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| libfuzzer::json::check(input));

@@ -1,0 +1,4 @@
+//! Runs [`libfuzzer::jsonpath::check`] under libFuzzer.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| libfuzzer::jsonpath::check(input));

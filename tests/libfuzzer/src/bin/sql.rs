@@ -1,0 +1,4 @@
+//! Runs [`libfuzzer::sql::check`] under libFuzzer.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| libfuzzer::sql::check(input));
