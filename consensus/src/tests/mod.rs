@@ -155,28 +155,3 @@ pub(crate) async fn wait_for(group: &Group, condition: impl FnMut(&Leadership) -
     let found = tokio::time::timeout(PATIENCE, leadership.wait_for(condition)).await;
     *found.expect("in time").expect("the group runs")
 }
-
-/// The files of a directory as they are now: what a crash would leave, if the device has all that was written.
-pub(crate) fn copy_directory(from: &Path, to: &Path) {
-    let mut entries: Vec<_> = std::fs::read_dir(from).unwrap().map(Result::unwrap).collect();
-    // The watermark and the manifest say how long other files must be, and those may still grow.
-    entries.sort_by_key(|entry| {
-        let name = entry.file_name();
-        name != "SYNCED" && !name.to_string_lossy().starts_with("MANIFEST")
-    });
-    for entry in entries {
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            std::fs::create_dir_all(&target).unwrap();
-            copy_directory(&entry.path(), &target);
-        } else {
-            std::fs::copy(entry.path(), &target).unwrap();
-            // It is overwritten in place, so a copy can be torn.
-            while entry.file_name() == "SYNCED"
-                && std::fs::read(&target).unwrap() != std::fs::read(entry.path()).unwrap()
-            {
-                std::fs::copy(entry.path(), &target).unwrap();
-            }
-        }
-    }
-}

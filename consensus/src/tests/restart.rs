@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Alone, PATIENCE, copy_directory, options, serving, set, value};
+use super::{Alone, PATIENCE, options, serving, set, value};
 use crate::{GroupsOptions, Members};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +22,7 @@ async fn c2_what_was_answered_is_there_after_a_crash() {
         group.propose(set(number, number)).await.unwrap();
     }
     let applied = group.applied_index();
-    copy_directory(directory.path(), crashed.path());
+    crash_image::copy(directory.path(), crashed.path());
 
     let node = Alone::open(crashed.path());
     let (group, machine) = node.group(1).await;
@@ -52,7 +52,7 @@ async fn c1_the_applied_id_is_written_with_the_change() {
     }
     // The family reaches the device at some entry or other, without anybody being told.
     node.engine.flush(&group.family()).unwrap();
-    copy_directory(directory.path(), crashed.path());
+    crash_image::copy(directory.path(), crashed.path());
     let node = Alone::open(crashed.path());
     let (group, machine) = node.group(1).await;
     assert!(machine.seen.lock().is_empty(), "all was flushed, with its ids");

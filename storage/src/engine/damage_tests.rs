@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use super::files::Kind;
-use super::tests::{copy_directory, get, put, small};
+use super::tests::{get, put, small};
 use super::{Batch, Damage, Durability, Engine, EngineError, Salvage, ScrubOptions, numbering};
 
 fn open() -> (TempDir, Arc<Engine>) {
@@ -53,7 +53,7 @@ fn newest(path: &Path, kind: Kind) -> PathBuf {
 
 fn copy(path: &Path) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    copy_directory(path, copy.path());
+    crash_image::copy(path, copy.path());
     copy
 }
 

@@ -99,24 +99,11 @@ fn replayed_writes_are_lost_unless_flushed_and_logged_ones_are_not() {
     engine.sync_log().unwrap();
     // A crash: the files as they are now, opened as another directory.
     let copy = tempfile::tempdir().unwrap();
-    copy_directory(directory.path(), copy.path());
+    crash_image::copy(directory.path(), copy.path());
     let after = Engine::open(copy.path(), small()).unwrap();
     assert_eq!(get(&after, 1, "a").as_deref(), Some("flushed"));
     assert_eq!(get(&after, 1, "b"), None);
     assert_eq!(after.log().newest().get(b"c").unwrap().as_deref(), Some(&b"logged"[..]));
-}
-
-pub(super) fn copy_directory(from: &std::path::Path, to: &std::path::Path) {
-    for entry in std::fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            std::fs::create_dir_all(&target).unwrap();
-            copy_directory(&entry.path(), &target);
-        } else {
-            std::fs::copy(entry.path(), target).unwrap();
-        }
-    }
 }
 
 /// A snapshot of a shard may arrive while the split that it came from is replayed.

@@ -262,7 +262,7 @@ impl Cluster {
         let Some(place) = places.get_mut(&id) else { return };
         place.starts += 1;
         let left = self.home.path().join(format!("{id}.{}", place.starts));
-        copy(&place.directory, &left);
+        crash_image::copy(&place.directory, &left);
         place.directory = left;
     }
 
@@ -276,64 +276,4 @@ impl Cluster {
         }
         is_done
     }
-}
-
-/// Copies what is in a directory now. Its files are append-only or written once, apart from the watermark; if one comes or
-/// goes meanwhile, it begins again.
-fn copy(from: &Path, to: &Path) {
-    let is_manifest = |name: &&PathBuf| {
-        let name = name.file_name().unwrap_or_default();
-        name.to_string_lossy().starts_with("MANIFEST")
-    };
-    loop {
-        let before = names(from);
-        let _ = std::fs::remove_dir_all(to);
-        std::fs::create_dir_all(to).expect("a directory can be made");
-        // First what names the others: they are whole by then. Copied later, it could name one that was copied half written.
-        copy_watermark(from, to);
-        let files = before.iter().filter(|name| *name != Path::new(WATERMARK));
-        let (manifests, others): (Vec<&PathBuf>, Vec<&PathBuf>) = files.partition(is_manifest);
-        let mut files = manifests.into_iter().chain(others);
-        let copied = files.all(|name| copy_file(from, to, name).is_ok());
-        if copied && names(from) == before {
-            return;
-        }
-    }
-}
-
-/// The file that says how much of the others is synced.
-const WATERMARK: &str = "SYNCED";
-
-/// The watermark is overwritten in place, so it is read until two readings agree.
-fn copy_watermark(from: &Path, to: &Path) {
-    let read = || std::fs::read(from.join(WATERMARK)).expect("an open directory has a watermark");
-    let mut bytes = read();
-    while std::mem::replace(&mut bytes, read()) != bytes {}
-    std::fs::write(to.join(WATERMARK), bytes).expect("a file can be written");
-}
-
-fn copy_file(from: &Path, to: &Path, name: &Path) -> std::io::Result<u64> {
-    let target = to.join(name);
-    if let Some(folder) = target.parent() {
-        std::fs::create_dir_all(folder)?;
-    }
-    std::fs::copy(from.join(name), target)
-}
-
-fn names(directory: &Path) -> BTreeSet<PathBuf> {
-    let mut names = BTreeSet::new();
-    let mut folders = vec![PathBuf::new()];
-    while let Some(folder) = folders.pop() {
-        let Ok(entries) = std::fs::read_dir(directory.join(&folder)) else {
-            continue;
-        };
-        for entry in entries.flatten() {
-            let name = folder.join(entry.file_name());
-            match entry.file_type() {
-                Ok(kind) if kind.is_dir() => folders.push(name),
-                _ => drop(names.insert(name)),
-            }
-        }
-    }
-    names
 }

@@ -77,7 +77,7 @@ impl Fixture {
     /// What a process would find that starts after this one was killed now: nothing is flushed, nobody says goodbye.
     async fn crash(self) -> Fixture {
         let directory = tempfile::tempdir().unwrap();
-        copy_directory(self.directory.path(), directory.path());
+        crash_image::copy(self.directory.path(), directory.path());
         drop(self);
         let node = Node::open(config(directory.path())).await.unwrap();
         Fixture { node, directory }
@@ -145,30 +145,6 @@ async fn open_when_free(directory: &std::path::Path) -> Arc<Node> {
         }
     }
     panic!("the directory stays in use");
-}
-
-fn copy_directory(from: &std::path::Path, to: &std::path::Path) {
-    let mut entries: Vec<_> = std::fs::read_dir(from).unwrap().map(Result::unwrap).collect();
-    // The watermark and the manifest say how long other files must be, and those may still grow.
-    entries.sort_by_key(|entry| {
-        let name = entry.file_name();
-        name != "SYNCED" && !name.to_string_lossy().starts_with("MANIFEST")
-    });
-    for entry in entries {
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            std::fs::create_dir_all(&target).unwrap();
-            copy_directory(&entry.path(), &target);
-        } else {
-            std::fs::copy(entry.path(), &target).unwrap();
-            // It is overwritten in place, so a copy can be torn.
-            while entry.file_name() == "SYNCED"
-                && std::fs::read(&target).unwrap() != std::fs::read(entry.path()).unwrap()
-            {
-                std::fs::copy(entry.path(), &target).unwrap();
-            }
-        }
-    }
 }
 
 /// Encoded primary key of a name.
