@@ -27,6 +27,7 @@ use crate::incoming::Incoming;
 use crate::leadership::{Leadership, Role, Shared};
 use crate::log::GroupLog;
 use crate::machine::{StateMachine, read_applied};
+use crate::proposer::{LAPSE_MAX, Proposer, Submission};
 use crate::rpc::frame::BODY_BYTES_MAX;
 use crate::types::{Command, CommittedLeaderId, Completion, Copied, GroupId, InFlight, NodeId, OnQueued, TypeConfig};
 
@@ -111,6 +112,7 @@ pub struct Group {
     engine: Arc<Engine>,
     pub(crate) proposed_bytes: Arc<AtomicUsize>,
     refusals: watch::Sender<u64>,
+    pub(crate) proposer: Arc<Proposer>,
     /// Nobody gets this node's vote until then, itself included (C4).
     pub(crate) refuse_votes_until: Option<Instant>,
     pub(crate) catch_up: crate::catch_up::Target,
@@ -133,7 +135,9 @@ impl Group {
         refuse_votes_until: Option<Instant>,
         released: mpsc::Receiver<()>,
     ) -> Arc<Group> {
+        let proposer = Proposer::new(raft.clone(), shared.clone());
         let tasks = Mutex::new(vec![
+            tokio::spawn(proposer.clone().run()),
             follow_metrics(&raft, &shared),
             snapshot_when_grown(id, &raft, &log),
         ]);
@@ -147,6 +151,7 @@ impl Group {
             engine,
             proposed_bytes: Arc::default(),
             refusals: watch::Sender::new(0),
+            proposer,
             refuse_votes_until,
             catch_up: Arc::default(),
             incoming,
@@ -176,19 +181,20 @@ impl Group {
     /// Puts a command into the log, behind all that were proposed here before, and returns at once: the future resolves
     /// when the command is applied on this node.
     pub fn propose(&self, command: Bytes) -> Proposal {
-        self.submit(None, Command(command, None), false)
+        self.submit(None, Command(command, None))
             .unwrap_or_else(|error| Proposal(ProposalState::Refused(Some(error))))
     }
 
     /// As [`propose`](Self::propose), but refuses with [`ConsensusError::NotLeader`] unless this node leads in `term`.
     pub fn propose_in(&self, term: u64, command: Bytes) -> Proposal {
-        self.submit(Some(term), Command(command, None), false)
+        self.submit(Some(term), Command(command, None))
             .unwrap_or_else(|error| Proposal(ProposalState::Refused(Some(error))))
     }
 
     /// As [`propose_in`](Self::propose_in), but says at once when a command is refused: then it has no place in the log, and
     /// a proposer that numbers its commands need not count it. A *promised* command, which finishes something that was
-    /// answered already or makes room, may use the free-space reserve.
+    /// answered already or makes room, may use the free-space reserve. If the lease ended less than [`LAPSE_MAX`] ago, the
+    /// command waits for it, in order with the others that were proposed this way.
     ///
     /// `on_queued` is called when the command lies in the queue of the node's log writer, and must not wait for this group.
     /// Whatever any group of the node queues after that is durable only if this command is: a log that is written by one
@@ -206,11 +212,17 @@ impl Group {
         is_promised: bool,
         on_queued: Option<OnQueued>,
     ) -> Result<Proposal, ConsensusError> {
-        // openraft takes nothing from a leader that no quorum has confirmed for a lease's time, and would say so only later.
-        if !self.shared.is_lease_open_in(term) {
+        if !self.shared.had_lease_within(term, LAPSE_MAX) {
             return Err(ConsensusError::NotLeader { leader: None });
         }
-        self.submit(Some(term), Command(command, on_queued), is_promised)
+        let (completion, proposal) = self.admit(command.len(), is_promised)?;
+        let submission = Submission {
+            term,
+            command: Command(command, on_queued),
+            completion,
+        };
+        self.check_queued(self.proposer.submit(submission))?;
+        Ok(proposal)
     }
 
     /// How many commands were refused after [`try_propose_in`](Self::try_propose_in) had taken them. They have no place in the
@@ -224,8 +236,23 @@ impl Group {
         self.log.hurry();
     }
 
-    fn submit(&self, term: Option<u64>, command: Command, is_promised: bool) -> Result<Proposal, ConsensusError> {
-        let bytes = command.0.len();
+    fn submit(&self, term: Option<u64>, command: Command) -> Result<Proposal, ConsensusError> {
+        let (completion, proposal) = self.admit(command.0.len(), false)?;
+        let mut request = self.raft.write(command).responder(completion);
+        if let Some(term) = term {
+            request = request.with_leader(CommittedLeaderId::new(term));
+        }
+        // Polled once: it takes its place in openraft's queue, or the queue is full. Order is the order of these calls.
+        self.check_queued(tokio::task::unconstrained(request.into_future()).now_or_never())?;
+        Ok(proposal)
+    }
+
+    /// Checks that a command of this size may be proposed, and makes both ends of its answer.
+    pub(crate) fn admit(
+        &self,
+        bytes: usize,
+        is_promised: bool,
+    ) -> Result<(Completion<ClientWriteResult<TypeConfig>>, Proposal), ConsensusError> {
         if bytes > COMMAND_BYTES_MAX {
             return Err(ConsensusError::CommandTooLarge { bytes });
         }
@@ -242,18 +269,15 @@ impl Group {
             done,
             refusals: self.refusals.clone(),
             _in_flight: Some(in_flight),
+            on_lease_expired: None,
         };
-        let mut request = self.raft.write(command).responder(completion);
-        if let Some(term) = term {
-            request = request.with_leader(CommittedLeaderId::new(term));
-        }
-        // Polled once: it takes its place in openraft's queue, or the queue is full. Order is the order of these calls.
-        // Unconstrained: tokio's budget would make a task that proposes a lot look as if the queue were full.
-        match tokio::task::unconstrained(request.into_future()).now_or_never() {
-            Some(Ok(())) => Ok(Proposal(ProposalState::Waiting(receiver))),
-            Some(Err(fatal)) => Err(self.fatal(fatal)),
-            None => Err(ConsensusError::Overloaded),
-        }
+        Ok((completion, Proposal(ProposalState::Waiting(receiver))))
+    }
+
+    fn check_queued(&self, queued: Option<Result<(), Fatal<TypeConfig>>>) -> Result<(), ConsensusError> {
+        queued
+            .ok_or(ConsensusError::Overloaded)?
+            .map_err(|fatal| self.fatal(fatal))
     }
 
     fn fatal(&self, _error: Fatal<TypeConfig>) -> ConsensusError {
@@ -506,6 +530,7 @@ impl Group {
             // Cancelled, as it should be.
             let _ = task.await;
         }
+        self.proposer.abandon();
         self.shared.stop();
         let mut released = self.released.lock().await;
         if tokio::time::timeout(RELEASE_TIMEOUT, released.recv()).await.is_err() {

@@ -298,6 +298,16 @@ impl Shared {
         self.is_lease_open() && self.serving_term.load(Ordering::SeqCst) == term
     }
 
+    /// Whether this node serves in `term`, and its lease is open or ended less than `lapse` ago.
+    pub(crate) fn had_lease_within(&self, term: u64, lapse: Duration) -> bool {
+        if self.is_lease_open_in(term) {
+            return true;
+        }
+        let deadline = self.lease_deadline.load(Ordering::SeqCst);
+        let is_recent = deadline != CLOSED && self.now() < deadline.saturating_add(lapse.as_nanos() as u64);
+        is_recent && self.serving_term.load(Ordering::SeqCst) == term
+    }
+
     /// Whether this node serves and nobody else votes.
     pub(crate) fn is_alone(&self) -> bool {
         self.lease_deadline.load(Ordering::SeqCst) == ALWAYS_OPEN

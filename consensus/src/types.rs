@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use openraft::errors::ClientWriteError;
+use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::raft::ClientWriteResult;
 use openraft::raft::responder::Responder;
 use tokio::sync::{oneshot, watch};
@@ -81,7 +81,11 @@ pub struct Completion<T> {
     /// Counts commands that were refused; see [`Group::refusals`](crate::Group::refusals).
     pub(crate) refusals: watch::Sender<u64>,
     pub(crate) _in_flight: Option<InFlight>,
+    pub(crate) on_lease_expired: Option<TakeBack<T>>,
 }
+
+/// Takes a command back that openraft has refused, and answers its proposer later.
+type TakeBack<T> = Box<dyn FnOnce(Completion<T>) + Send + Sync>;
 
 /// Bytes of a command between proposing and applying, counted until it is dropped.
 pub(crate) struct InFlight {
@@ -109,9 +113,15 @@ impl Drop for InFlight {
 }
 
 impl<T: Send + 'static> Responder<TypeConfig, T> for Completion<T> {
-    fn on_complete(self, result: T) {
+    fn on_complete(mut self, result: T) {
         // Of any kind as far as openraft says; ours are all those of commands.
         let of_command = (&result as &dyn Any).downcast_ref::<ClientWriteResult<TypeConfig>>();
+        if let Some(Err(ClientWriteError::ForwardToLeader(refusal))) = of_command
+            && refusal.reason == ForwardReason::LeaseExpired
+            && let Some(take_back) = self.on_lease_expired.take()
+        {
+            return take_back(self);
+        }
         if let Some(Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::PreconditionFailed(_))) = of_command {
             self.refusals.send_modify(|count| *count += 1);
         }

@@ -6,6 +6,7 @@ mod cluster;
 mod crash;
 mod full_device;
 mod history;
+mod lapse;
 mod network;
 mod restart;
 mod rpc;

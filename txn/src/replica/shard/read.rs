@@ -296,12 +296,9 @@ impl Shard {
 
     /// Whether what was just read as the newest state was that of the group (C4).
     fn check_lease(&self) -> Result<(), TxnError> {
-        if self.has_lease() {
-            Ok(())
-        } else {
-            Err(TxnError::serialization(
-                "the leader of a shard could not be sure that it still leads",
-            ))
+        match self.has_lease() {
+            true => Ok(()),
+            false => Err(self.without_lease()),
         }
     }
 

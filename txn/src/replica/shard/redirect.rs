@@ -16,8 +16,9 @@ use crate::remote::RemoteShard;
 
 /// How long somebody waits for a quorum to confirm that this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
-/// For how long the quorum is asked again if it does not answer, and the pause in between.
-const CONFIRM_PATIENCE: Duration = Duration::from_secs(2);
+/// For how long the quorum is asked again if it does not answer, and the pause in between. Whoever has waited in vain is then
+/// refused a proposal.
+const CONFIRM_PATIENCE: Duration = consensus::LAPSE_MAX;
 const CONFIRM_PAUSE: Duration = Duration::from_millis(20);
 
 /// Counts the starts and ends of a leader's attempts to transfer leadership: odd during one.
@@ -83,10 +84,10 @@ impl Shard {
             return Ok(());
         }
         let renewed = tokio::time::timeout(CONFIRM_TIMEOUT, self.renew_lease()).boxed().await;
-        renewed.unwrap_or_else(|_| Err(TxnError::leader_changed()))
+        renewed.unwrap_or_else(|_| Err(self.without_lease()))
     }
 
-    /// Gives a lapsed lease time to return before a proposal, which is refused without one and says so itself.
+    /// Gives a lapsed lease time to return before a proposal. If it does not, the proposal is refused and says so itself.
     pub(crate) async fn await_lease(&self) {
         let _ = self.confirm_lease().await;
     }
@@ -102,6 +103,14 @@ impl Shard {
                 _ => tokio::time::sleep(CONFIRM_PAUSE).await,
             }
         }
-        Err(TxnError::leader_changed())
+        Err(self.without_lease())
+    }
+
+    /// The error for a request that needs a lease, which tells a new leader from a silent quorum.
+    pub(super) fn without_lease(&self) -> TxnError {
+        match self.is_leading() {
+            true => TxnError::serialization("the leader of a shard could not be sure that it still leads"),
+            false => TxnError::leader_changed(),
+        }
     }
 }
