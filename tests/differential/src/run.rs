@@ -435,7 +435,7 @@ impl<'n> Run<'n> {
             let written = self.blocks[session.0].take().map_or(writes, |block| block.writes);
             if written.has_rows && reply.error.is_none() && reply.tag != "ROLLBACK" {
                 self.commits += 1;
-                self.replacements += u64::from(written.may_free_key && written.may_take_key);
+                self.replacements += u64::from(written.may_replace_row());
                 for block in self.blocks.iter_mut().flatten() {
                     block.is_stale = true;
                     block.has_lost_keys |= written.may_free_key;

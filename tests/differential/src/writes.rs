@@ -11,6 +11,8 @@ pub struct Writes {
     pub assigns_key: bool,
     pub may_free_key: bool,
     pub may_take_key: bool,
+    /// How many rows may have freed or taken a key.
+    key_changes: u64,
 }
 
 impl Writes {
@@ -21,7 +23,10 @@ impl Writes {
         }
         let has = |words: &str| request.text.contains(words);
         let assigns_key = has("SET id = ") || has(", id = ");
+        let kinds = [assigns_key, has("DELETE"), has("INSERT")].map(u64::from);
+        let rows = reply.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
         Writes {
+            key_changes: kinds.iter().sum::<u64>() * rows.unwrap_or(1),
             has_rows: true,
             has_paths: effect == Effect::PathWrite,
             assigns_key,
@@ -38,6 +43,12 @@ impl Writes {
             assigns_key: self.assigns_key || other.assigns_key,
             may_free_key: self.may_free_key || other.may_free_key,
             may_take_key: self.may_take_key || other.may_take_key,
+            key_changes: self.key_changes + other.key_changes,
         }
+    }
+
+    /// Whether one row may have taken the key that another has freed. One row with a new key replaces none.
+    pub fn may_replace_row(self) -> bool {
+        self.may_free_key && self.may_take_key && self.key_changes > 1
     }
 }
