@@ -120,6 +120,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
         Ok(())
     })
     .await?;
+    refuses_a_backup(&cluster, 1)?;
     // All nodes that run are new, and the one that is down still counts.
     stop(&mut cluster, &load, 3).await?;
     load.history.await_everybody().await?;
@@ -141,6 +142,22 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     cluster.compare_replicas().await?;
     refuses_the_previous_release(&mut cluster, previous).await?;
     cluster.finish().await
+}
+
+/// An older node could not answer its requests.
+fn refuses_a_backup(cluster: &Cluster, node: usize) -> Result<()> {
+    let (directory, http) = (tempfile::tempdir()?, format!("127.0.0.1:{}", cluster.http_port(node)));
+    let mut backup = Command::new(binary()?);
+    let output = backup
+        .args(["backup", "--http", &http, "--to"])
+        .arg(directory.path())
+        .output()?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    ensure!(
+        !output.status.success() && said.contains("needs cluster version 14"),
+        "{said}"
+    );
+    Ok(())
 }
 
 async fn refuses_the_previous_release(cluster: &mut Cluster, previous: Release<'_>) -> Result<()> {

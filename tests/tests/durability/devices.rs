@@ -187,6 +187,17 @@ async fn a_full_disk_refuses_writes_and_recovers_by_itself() -> Result<()> {
     device.empty()?;
     until(&client, &mut id, "").await?;
 
+    // Space goes at once. A commit that is accepted before the node notices waits for space, and is not lost.
+    device.fill(0)?;
+    let empty_later = async {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        device.empty()
+    };
+    let (code, ()) = tokio::try_join!(insert(&client, &mut id), empty_later)?;
+    assert!(matches!(code.as_str(), "" | "53100"), "{code}");
+    until(&client, &mut id, "").await?;
+    assert_eq!(count(&client).await?, i64::from(id));
+
     // A crash on a device without space: everything acknowledged is there when it has space again.
     fill_completely(&device, &client, &mut id).await?;
     until(&client, &mut id, "53100").await?;
