@@ -37,9 +37,6 @@ const COLUMNAR_ROWS_MIN: usize = 8192;
 /// Rows of a scan from which on the nodes of a cluster share it: it takes tens of milliseconds, and asking them takes one.
 const SHARED_ROWS_MIN: usize = 1 << 15;
 
-/// Left rows of a join up to which its right side is looked up by an index instead of read.
-const LOOKUP_ROWS_MAX: usize = 256;
-
 /// Rows that can be read as columns in the time that one takes by itself.
 const COLUMNAR_ADVANTAGE: usize = 6;
 
@@ -185,7 +182,7 @@ impl Adaptive {
 /// Reads the first rows of the scans, then opens the engine that suits them.
 async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Engine> {
     let (mut scans, mut unordered) = (Vec::new(), Vec::new());
-    collect_scans(&plan.rows, false, &mut scans);
+    collect_scans(&plan.rows, None, &mut scans);
     collect_unordered(&plan.rows, false, &mut unordered);
     let mut begun: Vec<(Arc<dyn Plan>, Begun)> = Vec::with_capacity(scans.len());
     match runtime.session.setting("cambium.engine").as_deref() {
@@ -198,8 +195,8 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
     }
     // If few rows come from the first scan, what can be looked up is not read.
     let mut looks_up = false;
-    for (position, Source { scan, has_lookup }) in scans.iter().enumerate() {
-        if looks_up && *has_lookup {
+    for (position, Source { scan, lookup_rows_max }) in scans.iter().enumerate() {
+        if looks_up && lookup_rows_max.is_some() {
             continue;
         }
         // By how many rows there are, not by how many pass the conditions.
@@ -231,7 +228,9 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
             return columns(plan, runtime, frame, begun, unordered).await;
         }
         if position == 0 {
-            looks_up = count <= LOOKUP_ROWS_MAX && scans.iter().any(|source| source.has_lookup);
+            looks_up = scans
+                .iter()
+                .any(|source| source.lookup_rows_max.is_some_and(|max| count <= max));
             if looks_up && count == 0 {
                 break;
             }
@@ -245,9 +244,9 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
 /// Whether all scans are sooner read as columns than those without a lookup row by row.
 async fn is_read_sooner(scans: &[Source], runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<bool> {
     let (mut by_rows, mut looked_up) = (Vec::new(), Vec::new());
-    for Source { scan, has_lookup } in scans {
+    for Source { scan, lookup_rows_max } in scans {
         match parts(scan, runtime, frame).await? {
-            Some(parts) if *has_lookup => looked_up.push(parts),
+            Some(parts) if lookup_rows_max.is_some() => looked_up.push(parts),
             Some(parts) => by_rows.push((parts, COLUMNAR_ROWS_MIN)),
             None => {}
         }

@@ -87,7 +87,7 @@ fn ranges<'p>(
     }
     Ok(match plan.access.targets(&plan.table, &runtime.eval_context(frame))? {
         Target::Ranges(ranges) => Some((plan, ranges)),
-        Target::Nothing | Target::Keys(_) | Target::IndexRanges { .. } => None,
+        Target::Nothing | Target::Keys(_) | Target::IndexRanges { .. } | Target::Union(_) => None,
     })
 }
 

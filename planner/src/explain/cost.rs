@@ -37,7 +37,7 @@ pub(crate) fn cost(node: &Node, kind: &Kind, rows: f64, inputs: &[Input], table_
             total: (table_rows * (node.width as f64 + 24.0) / PAGE_BYTES).ceil().max(1.0) * SEQUENTIAL_PAGE
                 + table_rows * (TUPLE + conditions),
         },
-        Kind::IndexScan { .. } => {
+        Kind::IndexScan { .. } | Kind::IndexUnion(_) => {
             let startup = 0.15 + table_rows.max(1.0).log2() * OPERATOR * 5.0;
             let fetched = rows.max(1.0);
             Cost {

@@ -125,7 +125,7 @@ impl Explain {
         let started = Instant::now();
         let plan = match self.statement.data_plan() {
             Some(DataPlan::Query(PlannedQuery { query, .. })) | Some(DataPlan::ModifyWithin(_, query)) => {
-                observer.plan(&query.rel, &ids(query))?.plan
+                observer.plan(&query.rel, &ids(query), &context.parameters)?.plan
             }
             Some(DataPlan::Modify(_, modify, _)) => modify_plan(modify),
             None => {
@@ -257,7 +257,7 @@ fn steps_of(observer: &Observer, source: usize, plan: &Arc<dyn RelationalPlan>, 
     let planned = run.or_else(|| {
         let modify = &plan.as_any().downcast_ref::<ModifyPlan>()?.modify;
         let rel = source_of(modify);
-        let plan = plan_noted(rel, &rel.output_columns(), &*observer.session, observer.verbose);
+        let plan = plan_noted(rel, &rel.output_columns(), &*observer.session, &[], observer.verbose);
         plan.ok().map(|plan| plan.plan)
     });
     planned.map(|plan| view.steps(&plan)).unwrap_or_default()

@@ -159,7 +159,9 @@ impl View<'_> {
             })
             .collect();
         let table_rows = match kind {
-            Kind::SeqScan(target) | Kind::IndexScan { target, .. } => rows_of_table(&target.table),
+            Kind::SeqScan(target) | Kind::IndexScan { target, .. } | Kind::IndexUnion(target) => {
+                rows_of_table(&target.table)
+            }
             _ => 0.0,
         };
         let words = words(kind, self.options.verbose, self.observer);
@@ -287,18 +289,22 @@ impl View<'_> {
 
     /// The rows of a join whose right side an index can find are looked up or hashed: what was done, or would be.
     fn lookup_join(&self, join: JoinKind, plan: &Arc<dyn Plan>, inputs: &mut Vec<Shown>) -> Kind {
+        let Some(plan) = plan.as_any().downcast_ref::<HashJoinPlan>() else {
+            return Kind::HashJoin(join);
+        };
         let lookup = plan
-            .as_any()
-            .downcast_ref::<HashJoinPlan>()
-            .and_then(|plan| plan.lookup.as_ref())
+            .lookup
+            .as_ref()
             .and_then(|lookup| self.steps(lookup).into_iter().next());
         let Some(lookup) = lookup else {
             return Kind::HashJoin(join);
         };
         let hashed_ran = inputs.get(1).is_some_and(ran);
-        let is_small = inputs.first().is_some_and(|outer| outer.rows <= LOOKUP_ROWS);
+        let is_small = inputs
+            .first()
+            .is_some_and(|outer| outer.rows <= plan.lookup_rows_max as f64);
         let looks_up = match self.options.analyze {
-            true => ran(&lookup) || (!hashed_ran && is_small),
+            true => !hashed_ran && (ran(&lookup) || is_small),
             false => is_small,
         };
         if !looks_up {
@@ -381,9 +387,6 @@ impl View<'_> {
         self.shown(node, &node.kind, vec![append])
     }
 }
-
-/// Left rows up to which a join looks up its right rows.
-const LOOKUP_ROWS: f64 = 256.0;
 
 fn ran(shown: &Shown) -> bool {
     shown.actual.is_some_and(|actual| actual.loops > 0) || shown.inputs.iter().any(|(_, input)| ran(input))
@@ -541,6 +544,11 @@ fn words(kind: &Kind, verbose: bool, observer: &Observer) -> Words {
                 attributes,
             }
         }
+        Kind::IndexUnion(target) => Words {
+            label: format!("Index Union Scan on {}", named(target)),
+            node_type: "Index Union Scan",
+            attributes: of_target(target),
+        },
         Kind::ValuesScan => Words {
             label: "Values Scan on \"*VALUES*\"".into(),
             node_type: "Values Scan",

@@ -10,6 +10,7 @@ mod json_paths;
 mod memory;
 mod ordering;
 mod plan_cache;
+mod plans;
 mod privileges;
 mod prompt_stop;
 mod roles;

@@ -318,14 +318,19 @@ impl<'a> Compiler<'a> {
     fn array_compare(&mut self, operator: &'static Function, all: bool, left: &Expr, array: &Expr) -> SqlResult<Node> {
         let left_node = self.boxed(left)?;
         let array_node = self.boxed(array)?;
-        if let (Node::Literal(Datum::Array(values)), false, true) = (&*array_node, all, is_plain_equality(operator))
+        let is_membership = match all {
+            false => is_plain_equality(operator),
+            true => plain_comparison(operator) == Some(Comparison::NotEqual),
+        };
+        if let (Node::Literal(Datum::Array(values)), true) = (&*array_node, is_membership)
             && values.elements.len() >= SET_MEMBERS_MIN
         {
             let rows: Vec<Vec<Datum>> = values.elements.iter().map(|element| vec![element.clone()]).collect();
-            return Ok(Node::InSet {
+            let is_member = Node::InSet {
                 left: left_node,
                 members: Arc::new(Members::of(&rows)),
-            });
+            };
+            return Ok(if all { Node::Not(Box::new(is_member)) } else { is_member });
         }
         let element = Type::new(element_of(array.ty.oid).unwrap_or(left.ty.oid));
         let operator = self.binary(operator, left.ty, element)?;

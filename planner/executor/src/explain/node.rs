@@ -44,6 +44,8 @@ pub enum Kind {
         index: String,
         backward: bool,
     },
+    /// A scan by several indexes, one for each arm of an OR.
+    IndexUnion(Target),
     ValuesScan,
     FunctionScan(String),
     CteScan(String),

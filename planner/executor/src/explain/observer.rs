@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use storage::Datum;
 
 use super::node;
 use crate::SqlResult;
@@ -24,8 +25,8 @@ pub struct Observer {
 
 impl Observer {
     /// Plans a query with notes, and keeps the plan.
-    pub fn plan(&self, rel: &Rel, columns: &[ColumnId]) -> SqlResult<QueryPlan> {
-        let plan = plan_noted(rel, columns, &*self.session, self.verbose)?;
+    pub fn plan(&self, rel: &Rel, columns: &[ColumnId], parameters: &[Datum]) -> SqlResult<QueryPlan> {
+        let plan = plan_noted(rel, columns, &*self.session, parameters, self.verbose)?;
         self.plans.lock().push((node::address(rel), plan.plan.clone()));
         Ok(plan)
     }

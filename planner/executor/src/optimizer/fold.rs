@@ -2,6 +2,7 @@
 
 use ahash::AHashMap;
 
+use super::estimator::Estimator;
 use crate::Type;
 use crate::bound::visit::{for_each_child_mut, for_each_input_mut, for_each_own_expr_mut};
 use crate::bound::{ColumnId, Expr, ExprKind, Rel};
@@ -51,11 +52,11 @@ pub(crate) fn ordered_conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
 }
 
 /// The relation under conditions.
-pub(crate) fn filtered(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
+pub(crate) fn filtered(estimator: &Estimator<'_>, rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     match ordered_conjunction(conjuncts) {
         None => rel,
         Some(mut predicate) => {
-            super::optimise_subqueries(&mut predicate);
+            super::optimise_subqueries(estimator, &mut predicate);
             Rel::Filter {
                 input: Box::new(rel),
                 predicate,

@@ -1,44 +1,44 @@
-//! Join order: inner joins become a graph of relations and conditions, and are joined along the conditions, small first.
+//! Join order: inner joins become a graph of relations and conditions, and are joined along the conditions.
+//!
+//! With statistics the order is [searched](super::search) by cost. Otherwise, and for many relations, small ones go first.
 
 use ahash::AHashSet;
 
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
 use crate::eval::compile::plain_comparison;
-use crate::optimizer::estimate::estimate;
-use crate::optimizer::fold::{filtered, ordered_conjunction, split_conjuncts};
+use crate::optimizer::estimator::Estimator;
+use crate::optimizer::fold::{filtered, ordered_conjunction};
 use crate::optimizer::inline::outer_columns;
+use crate::optimizer::normalize::{implied_for, normalized_conjuncts};
 use crate::optimizer::push::{existence_joins, produced_by, push};
-use crate::optimizer::unnest::unnest;
+use crate::optimizer::search::best_order;
+use crate::optimizer::semi::drive;
+use crate::optimizer::unnest::{Unnested, unnest};
 
-struct Leaf {
-    rel: Rel,
-    columns: AHashSet<ColumnId>,
+pub(super) struct Leaf {
+    pub(super) rel: Rel,
+    pub(super) columns: AHashSet<ColumnId>,
     /// Columns of other leaves that it uses (LATERAL).
-    requires: AHashSet<ColumnId>,
-    rows: f64,
+    pub(super) requires: AHashSet<ColumnId>,
+    pub(super) rows: f64,
 }
 
-struct Edge {
-    condition: Expr,
+pub(super) struct Edge {
+    pub(super) condition: Expr,
     /// Columns of the graph that it names.
-    columns: AHashSet<ColumnId>,
-    is_equality: bool,
+    pub(super) columns: AHashSet<ColumnId>,
+    pub(super) is_equality: bool,
 }
 
 /// Rewrites a tree of inner joins under conditions.
-pub(crate) fn join_graph(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
+pub(crate) fn join_graph(estimator: &Estimator<'_>, rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     let (mut inputs, mut conditions) = (Vec::new(), Vec::new());
     flatten(rel, &mut inputs, &mut conditions);
     conditions.extend(conjuncts);
-    let mut leaves: Vec<(Rel, AHashSet<ColumnId>, Vec<Expr>)> = inputs
-        .into_iter()
-        .map(|rel| {
-            let columns = produced_by(&rel);
-            (rel, columns, Vec::new())
-        })
-        .collect();
-    let all: AHashSet<ColumnId> = leaves.iter().flat_map(|(_, columns, _)| columns).copied().collect();
-    let (mut edges, mut above, mut joins) = (Vec::new(), Vec::new(), Vec::new());
+    let produced: Vec<AHashSet<ColumnId>> = inputs.iter().map(produced_by).collect();
+    let mut inputs: Vec<(Rel, Vec<Expr>)> = inputs.into_iter().map(|rel| (rel, Vec::new())).collect();
+    let all: AHashSet<ColumnId> = produced.iter().flatten().copied().collect();
+    let (mut between, mut above, mut joins) = (Vec::new(), Vec::new(), Vec::new());
     for condition in conditions {
         let condition = match unnest(condition) {
             Ok(join) => {
@@ -49,35 +49,62 @@ pub(crate) fn join_graph(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
         };
         let columns: AHashSet<ColumnId> = condition.columns().intersection(&all).copied().collect();
         let has_subquery = condition.has_subquery();
-        match leaves.iter_mut().find(|(_, produced, _)| columns.is_subset(produced)) {
+        match produced.iter().position(|produced| columns.is_subset(produced)) {
             // A subquery is run for as few rows as possible: after the joins, unless one input has all it needs.
-            Some((_, _, own)) if !has_subquery || !columns.is_empty() => own.push(condition),
+            Some(input) if !has_subquery || !columns.is_empty() => inputs[input].1.push(condition),
             _ if has_subquery => above.push(condition),
-            _ => edges.push(Edge {
-                is_equality: is_equality(&condition),
-                condition,
-                columns,
-            }),
+            _ => {
+                for ((_, own), produced) in inputs.iter_mut().zip(&produced) {
+                    own.extend(implied_for(&condition, produced));
+                }
+                between.push(condition);
+            }
         }
     }
-    let leaves = leaves.into_iter().map(|(rel, columns, own)| {
-        let requires = outer_columns(&rel)
-            .into_iter()
-            .filter(|column| all.contains(column))
-            .collect();
-        let rel = push(rel, own);
-        Leaf {
-            rows: estimate(&rel),
-            rel,
-            columns,
-            requires,
-        }
-    });
-    let rel = arrange(leaves.collect(), edges);
-    filtered(existence_joins(rel, joins), above)
+    filtered(estimator, join_inputs(estimator, inputs, between, joins), above)
 }
 
-fn flatten(rel: Rel, inputs: &mut Vec<Rel>, conditions: &mut Vec<Expr>) {
+/// Joins relations, each under its own conditions, by the conditions `between` them. Semi and anti joins restrict the result.
+pub(super) fn join_inputs(
+    estimator: &Estimator<'_>,
+    inputs: Vec<(Rel, Vec<Expr>)>,
+    mut between: Vec<Expr>,
+    mut joins: Vec<Unnested>,
+) -> Rel {
+    let mut inputs: Vec<Rel> = inputs.into_iter().map(|(rel, own)| push(estimator, rel, own)).collect();
+    let mut all: AHashSet<ColumnId> = inputs.iter().flat_map(Rel::output_columns).collect();
+    joins.retain(|join| {
+        let Some(keys) = drive(estimator, join, inputs.iter(), &all) else {
+            return true;
+        };
+        all.extend(keys.rel.output_columns());
+        inputs.push(keys.rel);
+        between.extend(keys.on);
+        false
+    });
+    if inputs.len() == 1 && between.is_empty() {
+        return existence_joins(estimator, inputs.remove(0), joins);
+    }
+    let leaf = |rel: Rel| Leaf {
+        rows: estimator.rows(&rel),
+        columns: produced_by(&rel),
+        requires: outer_columns(&rel)
+            .into_iter()
+            .filter(|column| all.contains(column))
+            .collect(),
+        rel,
+    };
+    let edge = |condition: Expr| Edge {
+        is_equality: is_equality(&condition),
+        columns: condition.columns().intersection(&all).copied().collect(),
+        condition,
+    };
+    let (leaves, edges) = (inputs.into_iter().map(leaf), between.into_iter().map(edge));
+    existence_joins(estimator, arrange(estimator, leaves.collect(), edges.collect()), joins)
+}
+
+/// Takes a tree of inner joins apart.
+pub(crate) fn flatten(rel: Rel, inputs: &mut Vec<Rel>, conditions: &mut Vec<Expr>) {
     match rel {
         Rel::Join {
             kind: JoinKind::Inner | JoinKind::Cross,
@@ -88,7 +115,7 @@ fn flatten(rel: Rel, inputs: &mut Vec<Rel>, conditions: &mut Vec<Expr>) {
         } => {
             flatten(*left, inputs, conditions);
             flatten(*right, inputs, conditions);
-            conditions.extend(on.into_iter().flat_map(split_conjuncts));
+            conditions.extend(on.into_iter().flat_map(normalized_conjuncts));
         }
         Rel::Filter { input, predicate }
             if matches!(
@@ -100,7 +127,7 @@ fn flatten(rel: Rel, inputs: &mut Vec<Rel>, conditions: &mut Vec<Expr>) {
             ) =>
         {
             flatten(*input, inputs, conditions);
-            conditions.extend(split_conjuncts(predicate));
+            conditions.extend(normalized_conjuncts(predicate));
         }
         leaf => inputs.push(leaf),
     }
@@ -114,10 +141,10 @@ fn is_equality(condition: &Expr) -> bool {
 }
 
 /// Joins everything: each component of the graph along its conditions, and the components with each other.
-fn arrange(leaves: Vec<Leaf>, mut edges: Vec<Edge>) -> Rel {
+fn arrange(estimator: &Estimator<'_>, leaves: Vec<Leaf>, mut edges: Vec<Edge>) -> Rel {
     let mut parts: Vec<(Rel, f64)> = components(leaves, &edges)
         .into_iter()
-        .map(|members| chain(members, &mut edges))
+        .map(|members| join_component(estimator, members, &mut edges))
         .collect();
     // The larger part stands on the left, where rows stream; the smaller ones are kept in memory.
     parts.sort_by(|left, right| right.1.total_cmp(&left.1));
@@ -129,7 +156,7 @@ fn arrange(leaves: Vec<Leaf>, mut edges: Vec<Edge>) -> Rel {
         lateral: false,
     });
     let rest = edges.into_iter().map(|edge| edge.condition).collect();
-    filtered(joined.unwrap_or(Rel::OneRow), rest)
+    filtered(estimator, joined.unwrap_or(Rel::OneRow), rest)
 }
 
 /// The connected parts of the graph.
@@ -170,45 +197,58 @@ fn components(leaves: Vec<Leaf>, edges: &[Edge]) -> Vec<Vec<Leaf>> {
     groups.into_iter().map(|(_, members)| members).collect()
 }
 
-/// Joins the relations of one component: begins with the smallest, then always takes the one that keeps the result smallest.
-fn chain(mut leaves: Vec<Leaf>, edges: &mut Vec<Edge>) -> (Rel, f64) {
+/// Joins the relations of one component, and takes the conditions between them. Returns the rows expected too.
+fn join_component(estimator: &Estimator<'_>, leaves: Vec<Leaf>, edges: &mut Vec<Edge>) -> (Rel, f64) {
+    let searched = estimator
+        .has_large_table()
+        .then(|| best_order(estimator, &leaves, edges));
+    let Some(order) = searched.flatten() else {
+        return small_first(leaves, edges);
+    };
+    let mut leaves: Vec<Option<Leaf>> = leaves.into_iter().map(Some).collect();
+    let mut take = |leaf: usize| leaves[leaf].take().expect("an order has each leaf once");
+    let mut joined = take(order[0].leaf);
+    for step in &order[1..] {
+        joined = join(joined, take(step.leaf), edges, step.rows);
+        if let (Rel::Join { left, right, .. }, true) = (&mut joined.rel, step.streams) {
+            std::mem::swap(left, right);
+        }
+    }
+    (joined.rel, joined.rows)
+}
+
+/// Begins with the smallest relation, then always takes the one that keeps the result smallest.
+fn small_first(mut leaves: Vec<Leaf>, edges: &mut Vec<Edge>) -> (Rel, f64) {
     let smallest = (0..leaves.len())
         .filter(|leaf| leaves[*leaf].requires.is_empty())
         .min_by(|left, right| leaves[*left].rows.total_cmp(&leaves[*right].rows))
         .unwrap_or(0);
-    let Leaf {
-        mut rel,
-        columns: mut joined,
-        mut rows,
-        ..
-    } = leaves.remove(smallest);
+    let mut joined = leaves.remove(smallest);
     while !leaves.is_empty() {
         let next = (0..leaves.len())
-            .filter(|leaf| leaves[*leaf].requires.is_subset(&joined))
-            .map(|leaf| (leaf, cost(&leaves[leaf], &joined, rows, edges)))
+            .filter(|leaf| leaves[*leaf].requires.is_subset(&joined.columns))
+            .map(|leaf| (leaf, cost(&leaves[leaf], &joined.columns, joined.rows, edges)))
             .min_by(|(_, left), (_, right)| left.0.cmp(&right.0).then(left.1.total_cmp(&right.1)));
         // Requirements form no cycle: LATERAL sees only what stands before it.
-        let (next, (_, next_rows)) = next.unwrap_or((0, (2, rows)));
-        let leaf = leaves.remove(next);
-        rows = next_rows.max(1.0);
-        joined.extend(&leaf.columns);
-        let on: Vec<Expr> = edges
-            .extract_if(.., |edge| edge.columns.is_subset(&joined))
-            .map(|edge| edge.condition)
-            .collect();
-        rel = Rel::Join {
-            kind: if on.is_empty() {
-                JoinKind::Cross
-            } else {
-                JoinKind::Inner
-            },
-            left: Box::new(rel),
-            right: Box::new(leaf.rel),
-            on: ordered_conjunction(on),
-            lateral: !leaf.requires.is_empty(),
-        };
+        let (next, (_, rows)) = next.unwrap_or((0, (2, joined.rows)));
+        joined = join(joined, leaves.remove(next), edges, rows.max(1.0));
     }
-    (rel, rows)
+    (joined.rel, joined.rows)
+}
+
+/// Joins two relations by the conditions that need no others.
+fn join(mut left: Leaf, right: Leaf, edges: &mut Vec<Edge>, rows: f64) -> Leaf {
+    left.columns.extend(&right.columns);
+    let on = edges.extract_if(.., |edge| edge.columns.is_subset(&left.columns));
+    let on = ordered_conjunction(on.map(|edge| edge.condition).collect());
+    let rel = Rel::Join {
+        kind: if on.is_none() { JoinKind::Cross } else { JoinKind::Inner },
+        left: Box::new(left.rel),
+        right: Box::new(right.rel),
+        on,
+        lateral: !right.requires.is_empty(),
+    };
+    Leaf { rel, rows, ..left }
 }
 
 /// How bad a next relation is: joined by an equality, by another condition, or by none; then the rows expected.

@@ -2,29 +2,38 @@
 
 use ahash::{AHashMap, AHashSet};
 
+use crate::bound::visit::{for_each_input, for_each_own_expr};
 use crate::bound::{ColumnId, Expr, ExprKind, JoinKind, Rel};
-use crate::optimizer::fold::{filtered, ordered_conjunction, split_conjuncts, substitute};
+use crate::optimizer::estimate::filtered_scan;
+use crate::optimizer::estimator::Estimator;
+use crate::optimizer::fold::{filtered, ordered_conjunction, substitute};
+use crate::optimizer::normalize::normalized_conjuncts;
 use crate::optimizer::optimise_subqueries;
-use crate::optimizer::order::join_graph;
+use crate::optimizer::order::{join_graph, join_inputs};
 use crate::optimizer::unnest::{Unnested, unnest};
 
+/// How often the recursive term of a CTE is thought to run.
+pub(crate) const RECURSION_ROUNDS: f64 = 10.0;
+
 /// Rewrites a relation so that it gives only the rows for which `conjuncts` hold.
-pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
+pub(crate) fn push(estimator: &Estimator<'_>, rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     match rel {
-        Rel::Filter { input, predicate } => filter(*input, predicate, conjuncts),
+        Rel::Filter { input, predicate } => filter(estimator, *input, predicate, conjuncts),
         Rel::Join {
             kind: JoinKind::Inner | JoinKind::Cross,
             ..
-        } => join_graph(rel, conjuncts),
+        } => join_graph(estimator, rel, conjuncts),
         Rel::Join {
             kind,
             left,
             right,
             on,
             lateral,
-        } => outer_join(kind, *left, *right, on, lateral, conjuncts),
+        } => outer_join(estimator, kind, *left, *right, on, lateral, conjuncts),
         Rel::Project { input, mut columns } => {
-            columns.iter_mut().for_each(|(_, value)| optimise_subqueries(value));
+            columns
+                .iter_mut()
+                .for_each(|(_, value)| optimise_subqueries(estimator, value));
             let is_fixed = |value: &Expr| value.is_volatile() || value.has_subquery();
             let fixed: AHashSet<ColumnId> = columns
                 .iter()
@@ -38,35 +47,36 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
             let (pushed, kept) = conjuncts
                 .into_iter()
                 .partition(|conjunct| is_movable(conjunct) && conjunct.columns().is_disjoint(&fixed));
-            let input = Box::new(push(*input, substituted(pushed, &map)));
-            filtered(Rel::Project { input, columns }, kept)
+            let input = Box::new(push(estimator, *input, substituted(pushed, &map)));
+            filtered(estimator, Rel::Project { input, columns }, kept)
         }
-        Rel::Aggregate { .. } => aggregate(rel, conjuncts),
+        Rel::Aggregate { .. } => aggregate(estimator, rel, conjuncts),
         Rel::Window { input, calls } => {
             // A condition on the partition keys of every window removes whole partitions.
             let (pushed, kept) = conjuncts
                 .into_iter()
                 .partition(|conjunct| calls.iter().all(|(_, call)| is_over_keys(conjunct, &call.partition)));
-            let input = Box::new(push(*input, pushed));
-            filtered(Rel::Window { input, calls }, kept)
+            let input = Box::new(push(estimator, *input, pushed));
+            filtered(estimator, Rel::Window { input, calls }, kept)
         }
         Rel::ProjectSet { input, mut calls } => {
             calls
                 .iter_mut()
                 .flat_map(|(call, _)| &mut call.args)
-                .for_each(optimise_subqueries);
+                .for_each(|expr| optimise_subqueries(estimator, expr));
             let added: AHashSet<ColumnId> = calls.iter().map(|(_, column)| column.id).collect();
             let (pushed, kept) = conjuncts
                 .into_iter()
                 .partition(|conjunct| is_movable(conjunct) && conjunct.columns().is_disjoint(&added));
-            let input = Box::new(push(*input, pushed));
-            filtered(Rel::ProjectSet { input, calls }, kept)
+            let input = Box::new(push(estimator, *input, pushed));
+            filtered(estimator, Rel::ProjectSet { input, calls }, kept)
         }
         Rel::Sort { input, mut keys } => {
-            keys.iter_mut().for_each(|key| optimise_subqueries(&mut key.expr));
+            keys.iter_mut()
+                .for_each(|key| optimise_subqueries(estimator, &mut key.expr));
             let (pushed, kept) = conjuncts.into_iter().partition(is_movable);
-            let input = Box::new(push(*input, pushed));
-            filtered(Rel::Sort { input, keys }, kept)
+            let input = Box::new(push(estimator, *input, pushed));
+            filtered(estimator, Rel::Sort { input, keys }, kept)
         }
         Rel::Limit {
             input,
@@ -74,9 +84,13 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
             mut offset,
             with_ties,
         } => {
-            limit.iter_mut().chain(&mut offset).for_each(optimise_subqueries);
-            let input = Box::new(push(*input, Vec::new()));
+            limit
+                .iter_mut()
+                .chain(&mut offset)
+                .for_each(|expr| optimise_subqueries(estimator, expr));
+            let input = Box::new(push(estimator, *input, Vec::new()));
             filtered(
+                estimator,
                 Rel::Limit {
                     input,
                     limit,
@@ -91,8 +105,8 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
                 on.as_ref()
                     .map_or(is_movable(conjunct), |keys| is_over_keys(conjunct, keys))
             });
-            let input = Box::new(push(*input, pushed));
-            filtered(Rel::Distinct { input, on }, kept)
+            let input = Box::new(push(estimator, *input, pushed));
+            filtered(estimator, Rel::Distinct { input, on }, kept)
         }
         Rel::SetOperation {
             kind,
@@ -115,10 +129,11 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
                     .iter()
                     .zip(sources)
                     .map(|(output, source)| (output.id, column(source, output.ty)));
-                Box::new(push(rel, substituted(pushed.clone(), &map.collect())))
+                Box::new(push(estimator, rel, substituted(pushed.clone(), &map.collect())))
             };
             let (left, right) = (arm(*left, &left_columns), arm(*right, &right_columns));
             filtered(
+                estimator,
                 Rel::SetOperation {
                     kind,
                     all,
@@ -134,34 +149,39 @@ pub(crate) fn push(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
         Rel::With { mut ctes, body } => {
             for cte in &mut ctes {
                 let rel = std::mem::replace(&mut cte.rel, Rel::OneRow);
-                cte.rel = push(rel, Vec::new());
+                cte.rel = push(estimator, rel, Vec::new());
+                let rows = estimator.rows(&cte.rel);
+                estimator.cte_rows.borrow_mut().insert(cte.id, rows);
                 if let Some(recursive) = &mut cte.recursive {
                     let rel = std::mem::replace(&mut recursive.rel, Rel::OneRow);
-                    recursive.rel = push(rel, Vec::new());
+                    recursive.rel = push(estimator, rel, Vec::new());
+                    estimator.cte_rows.borrow_mut().insert(cte.id, rows * RECURSION_ROUNDS);
                 }
             }
             Rel::With {
                 ctes,
-                body: Box::new(push(*body, conjuncts)),
+                body: Box::new(push(estimator, *body, conjuncts)),
             }
         }
         Rel::LockRows { input, locks } => {
-            let input = Box::new(push(*input, Vec::new()));
-            filtered(Rel::LockRows { input, locks }, conjuncts)
+            let input = Box::new(push(estimator, *input, Vec::new()));
+            filtered(estimator, Rel::LockRows { input, locks }, conjuncts)
         }
         Rel::Values { mut rows, columns } => {
-            rows.iter_mut().flatten().for_each(optimise_subqueries);
-            filtered(Rel::Values { rows, columns }, conjuncts)
+            rows.iter_mut()
+                .flatten()
+                .for_each(|expr| optimise_subqueries(estimator, expr));
+            filtered(estimator, Rel::Values { rows, columns }, conjuncts)
         }
         Rel::FunctionScan { mut calls, ordinality } => {
             calls
                 .iter_mut()
                 .flat_map(|(call, _)| &mut call.args)
-                .for_each(optimise_subqueries);
-            filtered(Rel::FunctionScan { calls, ordinality }, conjuncts)
+                .for_each(|expr| optimise_subqueries(estimator, expr));
+            filtered(estimator, Rel::FunctionScan { calls, ordinality }, conjuncts)
         }
         leaf @ (Rel::OneRow | Rel::Scan(_) | Rel::SystemScan(_) | Rel::CteRef { .. } | Rel::Modify(_)) => {
-            filtered(leaf, conjuncts)
+            filtered(estimator, leaf, conjuncts)
         }
     }
 }
@@ -190,8 +210,8 @@ pub(crate) fn produced_by(rel: &Rel) -> AHashSet<ColumnId> {
     rel.output_columns().into_iter().collect()
 }
 
-fn filter(input: Rel, predicate: Expr, conjuncts: Vec<Expr>) -> Rel {
-    let own = split_conjuncts(predicate);
+fn filter(estimator: &Estimator<'_>, input: Rel, predicate: Expr, conjuncts: Vec<Expr>) -> Rel {
+    let own = normalized_conjuncts(predicate);
     // Inner joins look at all conditions at once, those that become joins included.
     if matches!(
         input,
@@ -200,7 +220,7 @@ fn filter(input: Rel, predicate: Expr, conjuncts: Vec<Expr>) -> Rel {
             ..
         } | Rel::Filter { .. }
     ) {
-        return push(input, own.into_iter().chain(conjuncts).collect());
+        return push(estimator, input, own.into_iter().chain(conjuncts).collect());
     }
     let (mut joins, mut rest) = (Vec::new(), Vec::new());
     for conjunct in own.into_iter().chain(conjuncts) {
@@ -209,20 +229,45 @@ fn filter(input: Rel, predicate: Expr, conjuncts: Vec<Expr>) -> Rel {
             Err(conjunct) => rest.push(conjunct),
         }
     }
-    existence_joins(push(input, rest), joins)
+    match joins.is_empty() {
+        true => push(estimator, input, rest),
+        false => join_inputs(estimator, vec![(input, rest)], Vec::new(), joins),
+    }
+}
+
+/// Whether a condition on a column of a relation can move down to its scans, and the relation can be run for each value.
+pub(crate) fn can_look_up(rel: &Rel) -> bool {
+    if filtered_scan(rel).is_some() {
+        return true;
+    }
+    let mut can = matches!(
+        rel,
+        Rel::Project { .. }
+            | Rel::Filter { .. }
+            | Rel::Aggregate { .. }
+            | Rel::Window { .. }
+            | Rel::Distinct { .. }
+            | Rel::SetOperation { .. }
+    );
+    for_each_own_expr(rel, &mut |expr| can = can && is_movable(expr));
+    for_each_input(rel, &mut |input| {
+        let conjuncts = filtered_scan(input).map_or(&[][..], |(_, conjuncts)| conjuncts);
+        can = can && conjuncts.iter().all(is_movable) && can_look_up(input);
+    });
+    can
 }
 
 /// Semi and anti joins over a relation, each condition spread over the sides.
-pub(crate) fn existence_joins(mut rel: Rel, joins: Vec<Unnested>) -> Rel {
+pub(crate) fn existence_joins(estimator: &Estimator<'_>, mut rel: Rel, joins: Vec<Unnested>) -> Rel {
     for Unnested { kind, right, on } in joins {
         let left_columns = produced_by(&rel);
         let (right_only, on) = on
             .into_iter()
-            .flat_map(split_conjuncts)
+            .flat_map(normalized_conjuncts)
             .partition::<Vec<_>, _>(|conjunct| {
                 !conjunct.has_subquery() && conjunct.columns().is_disjoint(&left_columns)
             });
-        let right = Box::new(push(right, right_only));
+        let right = Box::new(push(estimator, right, right_only));
         rel = Rel::Join {
             kind,
             left: Box::new(rel),
@@ -234,7 +279,7 @@ pub(crate) fn existence_joins(mut rel: Rel, joins: Vec<Unnested>) -> Rel {
     rel
 }
 
-fn aggregate(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
+fn aggregate(estimator: &Estimator<'_>, rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     let Rel::Aggregate {
         input,
         mut groups,
@@ -245,12 +290,14 @@ fn aggregate(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     else {
         return rel;
     };
-    groups.iter_mut().for_each(|(_, value)| optimise_subqueries(value));
+    groups
+        .iter_mut()
+        .for_each(|(_, value)| optimise_subqueries(estimator, value));
     for (_, call) in &mut aggregates {
         call.args
             .iter_mut()
             .chain(&mut call.filter)
-            .for_each(optimise_subqueries);
+            .for_each(|expr| optimise_subqueries(estimator, expr));
     }
     // HAVING over group columns alone filters whole groups: it may as well filter their rows.
     let is_plain = sets.len() == 1 && sets[0].len() == groups.len();
@@ -273,8 +320,9 @@ fn aggregate(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
                 .iter()
                 .all(|column| map.contains_key(column) || !outputs.contains(column))
     });
-    let input = Box::new(push(*input, substituted(pushed, &map)));
+    let input = Box::new(push(estimator, *input, substituted(pushed, &map)));
     filtered(
+        estimator,
         Rel::Aggregate {
             input,
             groups,
@@ -286,10 +334,18 @@ fn aggregate(rel: Rel, conjuncts: Vec<Expr>) -> Rel {
     )
 }
 
-fn outer_join(kind: JoinKind, left: Rel, right: Rel, on: Option<Expr>, lateral: bool, conjuncts: Vec<Expr>) -> Rel {
+fn outer_join(
+    estimator: &Estimator<'_>,
+    kind: JoinKind,
+    left: Rel,
+    right: Rel,
+    on: Option<Expr>,
+    lateral: bool,
+    conjuncts: Vec<Expr>,
+) -> Rel {
     // A right join is a left join with its sides exchanged.
     if kind == JoinKind::Right && !lateral {
-        return outer_join(JoinKind::Left, right, left, on, false, conjuncts);
+        return outer_join(estimator, JoinKind::Left, right, left, on, false, conjuncts);
     }
     let (left_columns, right_columns) = (produced_by(&left), produced_by(&right));
     // A condition that no row with NULLs for the right side satisfies makes an inner join of a left join.
@@ -301,7 +357,7 @@ fn outer_join(kind: JoinKind, left: Rel, right: Rel, on: Option<Expr>, lateral: 
             on,
             lateral,
         };
-        return push(join, conjuncts);
+        return push(estimator, join, conjuncts);
     }
     let keeps_left = matches!(kind, JoinKind::Left | JoinKind::Semi | JoinKind::Anti);
     let (to_left, above) = conjuncts.into_iter().partition::<Vec<_>, _>(|conjunct| {
@@ -309,13 +365,13 @@ fn outer_join(kind: JoinKind, left: Rel, right: Rel, on: Option<Expr>, lateral: 
     });
     let (to_right, mut on) = on
         .into_iter()
-        .flat_map(split_conjuncts)
+        .flat_map(normalized_conjuncts)
         .partition::<Vec<_>, _>(|conjunct| {
             keeps_left && !conjunct.has_subquery() && conjunct.columns().is_disjoint(&left_columns)
         });
-    on.iter_mut().for_each(optimise_subqueries);
-    let left = Box::new(push(left, to_left));
-    let right = Box::new(push(right, to_right));
+    on.iter_mut().for_each(|expr| optimise_subqueries(estimator, expr));
+    let left = Box::new(push(estimator, left, to_left));
+    let right = Box::new(push(estimator, right, to_right));
     let join = Rel::Join {
         kind,
         left,
@@ -330,7 +386,7 @@ fn outer_join(kind: JoinKind, left: Rel, right: Rel, on: Option<Expr>, lateral: 
             Err(conjunct) => rest.push(conjunct),
         }
     }
-    existence_joins(filtered(join, rest), joins)
+    existence_joins(estimator, filtered(estimator, join, rest), joins)
 }
 
 /// Whether a condition is not true of any row in which all of `columns` are NULL.

@@ -4,9 +4,10 @@ use storage::Datum;
 use storage::key::{KeyOrder, encode_column, prefix_end};
 use txn::{IndexId, Key, KeyRange};
 
-use crate::bound::Comparison;
-use crate::catalog::{Index, Relation};
+use crate::catalog::{Index, IndexKey, Relation};
 use crate::eval::{EvalContext, Program};
+use crate::optimizer::comparisons::Prefix;
+use crate::relational::bounds::{End, KeyBound, Narrowed, order_of};
 use crate::{SqlError, SqlResult};
 
 pub use planner_binder::key_values::key_value;
@@ -19,6 +20,22 @@ pub enum Access {
     Full,
     /// Rows by a condition on the leading columns of an index (the primary key is one).
     Index(IndexAccess),
+    /// The rows of several paths, each row once: the arms of an OR.
+    Union {
+        /// The paths.
+        arms: Vec<Arm>,
+        /// Which of the scan's conditions the OR is.
+        condition: usize,
+    },
+}
+
+/// One arm of an OR.
+#[derive(Clone, Debug)]
+pub struct Arm {
+    /// Its conditions that need no row. It has rows only if they are true.
+    pub gates: Vec<Program>,
+    /// How its rows are found; `None` is by reading the table.
+    pub access: Option<IndexAccess>,
 }
 
 /// A condition on the leading columns of an index.
@@ -26,14 +43,16 @@ pub enum Access {
 pub struct IndexAccess {
     /// Index id.
     pub index: u32,
-    /// Values of the leading columns.
-    pub equal: Vec<Program>,
+    /// Values of the leading columns; `None` is IS NULL.
+    pub equal: Vec<Option<Program>>,
     /// Values any of which the next column has: an array.
     pub any_of: Option<Program>,
     /// Bounds of the next column.
-    pub lower: Option<(Program, Comparison)>,
+    pub lower: Option<KeyBound>,
     /// As `lower`.
-    pub upper: Option<(Program, Comparison)>,
+    pub upper: Option<KeyBound>,
+    /// What the next column starts with.
+    pub starts_with: Option<(Prefix, Program)>,
     /// Which of the scan's conditions these are, by position.
     pub conditions: Vec<usize>,
     /// Only values that are not NULL, of the key behind the equal ones.
@@ -61,18 +80,20 @@ pub enum Target {
         /// Ranges of encoded values.
         ranges: Vec<KeyRange>,
     },
+    /// The rows of several other targets, each row once.
+    Union(Vec<Target>),
+}
+
+impl Target {
+    /// All rows.
+    pub fn all() -> Target {
+        Target::Ranges(vec![KeyRange::default()])
+    }
 }
 
 /// How an index orders its keys' bytes.
 pub fn key_orders(index: &Index) -> Vec<KeyOrder> {
-    index
-        .keys
-        .iter()
-        .map(|key| KeyOrder {
-            descending: key.descending,
-            nulls_first: key.nulls_first,
-        })
-        .collect()
+    index.keys.iter().map(order_of).collect()
 }
 
 impl Access {
@@ -86,12 +107,70 @@ impl Access {
         matches!(self, Access::Index(access) if access.ordered)
     }
 
+    /// Which of the scan's conditions it uses, by position.
+    pub fn conditions(&self) -> &[usize] {
+        match self {
+            Access::Full => &[],
+            Access::Index(access) => &access.conditions,
+            Access::Union { condition, .. } => std::slice::from_ref(condition),
+        }
+    }
+
+    /// The indexes that it reads, each once.
+    pub fn indexes(&self) -> Vec<IndexId> {
+        let mut indexes: Vec<IndexId> = match self {
+            Access::Full => Vec::new(),
+            Access::Index(access) => vec![access.index],
+            Access::Union { arms, .. } => arms
+                .iter()
+                .flat_map(|arm| &arm.access)
+                .map(|access| access.index)
+                .collect(),
+        };
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
+    }
+
     /// The rows to read, for the values that the programs have now.
     pub fn targets(&self, table: &Relation, context: &EvalContext<'_>) -> SqlResult<Target> {
         match self {
-            Access::Full => Ok(Target::Ranges(vec![KeyRange::default()])),
+            Access::Full => Ok(Target::all()),
             Access::Index(access) => access.targets(table, context),
+            Access::Union { arms, .. } => Ok(union_targets(arms, table, context)),
         }
+    }
+}
+
+impl Arm {
+    /// `None` if the table must be read.
+    fn targets(&self, table: &Relation, context: &EvalContext<'_>) -> SqlResult<Option<Target>> {
+        for gate in &self.gates {
+            if gate.eval(&[], context)?.as_bool() != Some(true) {
+                return Ok(Some(Target::Nothing));
+            }
+        }
+        self.access
+            .as_ref()
+            .map(|access| access.targets(table, context))
+            .transpose()
+    }
+}
+
+fn union_targets(arms: &[Arm], table: &Relation, context: &EvalContext<'_>) -> Target {
+    let mut targets = Vec::new();
+    for arm in arms {
+        match arm.targets(table, context) {
+            Ok(Some(Target::Nothing)) => {}
+            Ok(Some(target)) => targets.push(target),
+            // The error is raised again if a row gets as far as this arm.
+            Err(_) | Ok(None) => return Target::all(),
+        }
+    }
+    match targets.len() {
+        0 => Target::Nothing,
+        1 => targets.remove(0),
+        _ => Target::Union(targets),
     }
 }
 
@@ -101,14 +180,10 @@ impl IndexAccess {
     pub fn primary_key(&self, index: &Index, context: &EvalContext<'_>) -> SqlResult<Option<Key>> {
         let mut key = Vec::with_capacity(16 * self.equal.len());
         for (program, column) in self.equal.iter().zip(&index.keys) {
-            let Some(value) = key_value(program.eval(&[], context)?, column.ty) else {
+            let Some(value) = equal_value(program.as_ref(), column, context)? else {
                 return Ok(None);
             };
-            let order = KeyOrder {
-                descending: column.descending,
-                nulls_first: column.nulls_first,
-            };
-            encode_column(&mut key, &value, order);
+            encode_column(&mut key, &value, order_of(column));
         }
         Ok(Some(key.into()))
     }
@@ -123,7 +198,7 @@ impl IndexAccess {
         let orders = key_orders(index);
         let mut prefix = Vec::new();
         for (position, program) in self.equal.iter().enumerate() {
-            let Some(value) = key_value(program.eval(&[], context)?, index.keys[position].ty) else {
+            let Some(value) = equal_value(program.as_ref(), &index.keys[position], context)? else {
                 return Ok(Target::Nothing);
             };
             encode_column(&mut prefix, &value, orders[position]);
@@ -132,54 +207,40 @@ impl IndexAccess {
         if let Some(any_of) = &self.any_of {
             return self.any_targets(index, &orders, prefix, &any_of.eval(&[], context)?);
         }
-        let Some(key) = index
-            .keys
-            .get(position)
-            .filter(|_| self.lower.is_some() || self.upper.is_some() || self.not_null)
-        else {
+        if self.lower.is_none() && self.upper.is_none() && self.starts_with.is_none() && !self.not_null {
             if index.primary && position == index.keys.len() {
                 return Ok(Target::Keys(vec![prefix.into()]));
             }
             return Ok(target(index, vec![prefix_range(prefix)]));
-        };
-        // NULL never satisfies a comparison, so the column's NULLs are outside of the range whichever end they are at.
-        let mut null = prefix.clone();
-        encode_column(&mut null, &Datum::Null, orders[position]);
-        let values = match orders[position].nulls_first {
-            true => KeyRange {
-                from: prefix_end(&null).map(Into::into),
-                to: prefix_end(&prefix).map(Into::into),
-            },
-            false => KeyRange {
-                from: Some(prefix.clone().into()),
-                to: Some(null.into()),
-            },
-        };
-        let mut range = values;
-        for (bound, is_lower) in [(&self.lower, true), (&self.upper, false)] {
-            let Some((program, comparison)) = bound else { continue };
-            let value = program.eval(&[], context)?;
-            if value.is_null() {
+        }
+        self.range_target(index, &prefix, context)
+    }
+
+    fn range_target(&self, index: &Index, prefix: &[u8], context: &EvalContext<'_>) -> SqlResult<Target> {
+        let mut keys = Narrowed::not_null(prefix, &index.keys[self.equal.len()..]);
+        for (bound, end) in [(&self.lower, End::Lower), (&self.upper, End::Upper)] {
+            if let Some(bound) = bound
+                && !keys.apply(bound, end, context)?
+            {
                 return Ok(Target::Nothing);
             }
-            // A bound that the column's type cannot hold (an integer out of range) excludes nothing or everything; the
-            // condition itself is checked on the rows, so leaving it out is enough.
-            let Some(value) = key_value(value, key.ty) else {
-                continue;
+        }
+        if let Some((kind, program)) = &self.starts_with {
+            let Datum::Text(text) = program.eval(&[], context)? else {
+                return Ok(Target::Nothing);
             };
-            let mut edge = prefix.clone();
-            encode_column(&mut edge, &value, orders[position]);
-            let includes = matches!(comparison, Comparison::LessOrEqual | Comparison::GreaterOrEqual);
-            // In a descending column a lower bound of values is an upper bound of keys.
-            if is_lower != orders[position].descending {
-                let from = if includes { Some(edge) } else { prefix_end(&edge) };
-                range.from = greater(range.from, from.map(Into::into));
-            } else {
-                let to = if includes { prefix_end(&edge) } else { Some(edge) };
-                range.to = lesser(range.to, to.map(Into::into));
+            match kind.range(&text) {
+                Some((from, to)) => {
+                    keys.apply_value(from, End::Lower);
+                    keys.apply_value(to, End::Upper);
+                }
+                None if self.conditions.len() == 1 && !self.ordered && index.predicate.is_none() => {
+                    return Ok(Target::all());
+                }
+                None => {}
             }
         }
-        Ok(target(index, vec![range]))
+        Ok(target(index, vec![keys.range]))
     }
 
     fn any_targets(&self, index: &Index, orders: &[KeyOrder], prefix: Vec<u8>, array: &Datum) -> SqlResult<Target> {
@@ -210,6 +271,14 @@ impl IndexAccess {
     }
 }
 
+/// The value that a key must have; `None` if it cannot.
+fn equal_value(program: Option<&Program>, key: &IndexKey, context: &EvalContext<'_>) -> SqlResult<Option<Datum>> {
+    match program {
+        Some(program) => Ok(key_value(program.eval(&[], context)?, key.ty)),
+        None => Ok(Some(Datum::Null)),
+    }
+}
+
 fn target(index: &Index, ranges: Vec<KeyRange>) -> Target {
     match index.primary {
         true => Target::Ranges(ranges),
@@ -227,19 +296,5 @@ pub fn prefix_range(prefix: Vec<u8>) -> KeyRange {
     KeyRange {
         from: Some(prefix.into()),
         to,
-    }
-}
-
-fn greater(left: Option<Key>, right: Option<Key>) -> Option<Key> {
-    match (left, right) {
-        (Some(left), Some(right)) => Some(left.max(right)),
-        (left, right) => left.or(right),
-    }
-}
-
-fn lesser(left: Option<Key>, right: Option<Key>) -> Option<Key> {
-    match (left, right) {
-        (Some(left), Some(right)) => Some(left.min(right)),
-        (left, right) => left.or(right),
     }
 }

@@ -42,7 +42,7 @@ impl AdaptivePlan {
     /// Lets a plan choose its engine when it runs; a plan that only rows can compute stays what it is.
     pub fn wrap(rows: Arc<dyn Plan>, types: &Arc<ColumnTypes>, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
         let mut scans = Vec::new();
-        collect_scans(&rows, false, &mut scans);
+        collect_scans(&rows, None, &mut scans);
         if !is_columnar(&*rows) || scans.is_empty() {
             return rows;
         }
@@ -87,21 +87,26 @@ impl Plan for AdaptivePlan {
 pub struct Source {
     /// The scan.
     pub scan: Arc<dyn Plan>,
-    /// Whether rows may be looked up in it by an index instead, if few ask for them.
-    pub has_lookup: bool,
+    /// For how many rows it is cheaper to look up their partners in it by an index; `None` if there is no index.
+    pub lookup_rows_max: Option<usize>,
 }
 
 /// The scans below the part of a plan that DataFusion would compute, leftmost first.
-pub fn collect_scans(plan: &Arc<dyn Plan>, has_lookup: bool, scans: &mut Vec<Source>) {
+pub fn collect_scans(plan: &Arc<dyn Plan>, lookup_rows_max: Option<usize>, scans: &mut Vec<Source>) {
     let plan = row_plan(plan);
     if is_columnar(&*plan) {
         let join = plan.as_any().downcast_ref::<HashJoinPlan>();
-        let looks_up = join.is_some_and(|join| join.lookup.is_some());
+        let own = join
+            .filter(|join| join.lookup.is_some())
+            .map(|join| join.lookup_rows_max);
         for (position, input) in plan.inputs().iter().enumerate() {
-            collect_scans(input, has_lookup || (looks_up && position == 1), scans);
+            collect_scans(input, lookup_rows_max.or(own.filter(|_| position == 1)), scans);
         }
     } else if plan.as_any().is::<ScanPlan>() || plan.as_any().is::<AppendPlan>() {
-        scans.push(Source { scan: plan, has_lookup });
+        scans.push(Source {
+            scan: plan,
+            lookup_rows_max,
+        });
     }
 }
 
@@ -154,7 +159,7 @@ pub fn is_columnar(plan: &dyn Plan) -> bool {
         return has_one_set && plan.groupings.is_empty() && plan.subplans.is_empty() && !is_volatile;
     }
     if let Some(plan) = any.downcast_ref::<SortPlan>() {
-        return plan.subplans.is_empty();
+        return plan.subplans.is_empty() && plan.presorted == 0;
     }
     if let Some(plan) = any.downcast_ref::<HashJoinPlan>() {
         return plan.subplans.is_empty() && !plan.on.iter().any(Program::is_volatile);

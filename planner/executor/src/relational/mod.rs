@@ -19,6 +19,7 @@ pub mod access;
 pub mod accumulate;
 pub mod adaptive;
 pub mod batch;
+pub mod bounds;
 pub mod build;
 pub mod conditions;
 mod deep;
@@ -34,6 +35,7 @@ pub mod runtime;
 pub mod scope;
 pub mod source;
 mod spill;
+mod variants;
 
 pub use crate::optimizer as rewrite;
 pub use keyed::KeyedPlan;

@@ -102,7 +102,7 @@ impl ReadLocks {
         let keys = match target {
             Target::Nothing => return Ok(()),
             Target::Keys(keys) => Some(keys.as_slice()),
-            Target::Ranges(_) | Target::IndexRanges { .. } => None,
+            Target::Ranges(_) | Target::IndexRanges { .. } | Target::Union(_) => None,
         };
         self.source
             .settle_additions(self.table, keys, &self.paths, self.wait)
@@ -114,8 +114,17 @@ impl ReadLocks {
     /// # Errors
     /// What locking reports.
     pub async fn lock_predicate(&self, plan: &ScanPlan, target: &Target) -> SqlResult<()> {
-        let requests = match target {
-            Target::Nothing | Target::Keys(_) => return Ok(()),
+        let requests = self.predicate(plan, target);
+        if !requests.is_empty() {
+            self.source.lock(requests, self.wait).await?;
+        }
+        Ok(())
+    }
+
+    fn predicate(&self, plan: &ScanPlan, target: &Target) -> Vec<LockRequest> {
+        match target {
+            Target::Nothing | Target::Keys(_) => Vec::new(),
+            Target::Union(targets) => targets.iter().flat_map(|target| self.predicate(plan, target)).collect(),
             Target::Ranges(ranges) if ranges.iter().all(is_bounded) => {
                 let interval = |range| self.interval(plan, primary_key(plan), false, range);
                 ranges.iter().flat_map(interval).collect()
@@ -125,9 +134,7 @@ impl ReadLocks {
                 let interval = |range| self.interval(plan, *index, *global, range);
                 ranges.iter().flat_map(interval).collect()
             }
-        };
-        self.source.lock(requests, self.wait).await?;
-        Ok(())
+        }
     }
 
     /// Locks what is read of rows, all at once; the rows to go on with. Rows that are locked by others are left out if the
@@ -259,5 +266,5 @@ fn is_one_value(plan: &ScanPlan) -> bool {
         return false;
     };
     let index = plan.table.indexes.iter().find(|index| index.id == access.index);
-    index.is_some_and(|index| access.equal.len() == index.keys.len())
+    index.is_some_and(|index| access.equal.iter().flatten().count() == index.keys.len())
 }

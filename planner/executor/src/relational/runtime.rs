@@ -21,6 +21,7 @@ use crate::relational::QueryScope;
 use crate::relational::adaptive::{BegunScans, ColumnarEngine};
 use crate::relational::memory::Budget;
 use crate::relational::operators::cte::CteBuffer;
+use crate::relational::operators::hashed_scan::Kept;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::{ColumnReads, QueryReads};
 use crate::relational::source::RowSource;
@@ -99,6 +100,8 @@ pub struct Runtime {
     pub(crate) observer: Option<Arc<Observer>>,
     /// Rows of subqueries and spools that depend on nothing but the statement, by plan number.
     pub(crate) once: Mutex<AHashMap<usize, SubqueryRows>>,
+    /// The tables of hashed scans, by plan number.
+    pub(crate) hashed: Mutex<AHashMap<usize, Kept>>,
     /// What the queries of the statement read, found when it was first asked for.
     pub(crate) reads: Mutex<Vec<(Arc<QueryReads>, Arc<ColumnReads>)>>,
 }

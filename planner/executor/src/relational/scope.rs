@@ -15,6 +15,7 @@ use crate::deparse::names::Names;
 use crate::eval::{Layout, OuterScope, Program, SessionView};
 use crate::explain::Observer;
 use crate::optimizer::constants::{fold, fold_rel};
+use crate::optimizer::estimator::{Dependencies, Estimator};
 use crate::optimizer::optimise;
 use crate::optimizer::unions::balance_unions;
 use crate::relational::batch::BATCH_ROWS;
@@ -22,12 +23,14 @@ use crate::relational::build::Builder;
 use crate::relational::build::describe::Recorder;
 use crate::relational::deep::DeepStream;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::keyed::KeyedPlan;
 use crate::relational::memory::Budget;
 use crate::relational::plan::Plan;
 use crate::relational::read_locks::ScanTarget;
 use crate::relational::read_paths::QueryReads;
 use crate::relational::runtime::{Frame, ModifyHook, RowBatches, Runtime};
 use crate::relational::source::{RowSource, TransactionSource};
+use crate::relational::variants::VariantsPlan;
 use crate::routine::{inline_expr, inline_rel};
 use crate::session::ExecutionSession;
 use crate::statement::StatementContext;
@@ -43,18 +46,35 @@ pub struct QueryPlan {
     pub depth: Depth,
 }
 
-/// Plans a query.
+/// Plans a query for any values of its parameters.
 pub fn plan_query(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView) -> SqlResult<QueryPlan> {
-    plan_with(rel, columns, session, None)
+    let (folded, depth) = fold_query(rel, session)?;
+    let (plan, dependencies) = depth.run(|| plan_folded(folded, columns, session, None, None))?;
+    let generic = QueryPlan { plan, depth };
+    if dependencies.probes.is_empty() || KeyedPlan::of(&generic).is_some() {
+        return Ok(generic);
+    }
+    // Folded again, so that other queries need no copy.
+    let variants = VariantsPlan::new(fold_query(rel, session)?.0, columns, generic.plan, dependencies.probes);
+    let plan = Arc::new(variants);
+    Ok(QueryPlan { plan, depth })
 }
 
-/// Plans a query, with notes for EXPLAIN.
-pub fn plan_noted(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, verbose: bool) -> SqlResult<QueryPlan> {
-    plan_with(rel, columns, session, Some(verbose))
+/// Plans a query for one execution, with notes for EXPLAIN.
+pub fn plan_noted(
+    rel: &Rel,
+    columns: &[ColumnId],
+    session: &dyn SessionView,
+    parameters: &[Datum],
+    verbose: bool,
+) -> SqlResult<QueryPlan> {
+    let (folded, depth) = fold_query(rel, session)?;
+    let (plan, _) = depth.run(|| plan_folded(folded, columns, session, Some(parameters), Some(verbose)))?;
+    Ok(QueryPlan { plan, depth })
 }
 
-/// `notes` says whether they are verbose, if there are to be any.
-fn plan_with(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, notes: Option<bool>) -> SqlResult<QueryPlan> {
+/// Inlines functions and folds constants.
+fn fold_query(rel: &Rel, session: &dyn SessionView) -> SqlResult<(Rel, Depth)> {
     let mut rel = Depth::of_rel(rel).run(|| {
         let mut rel = rel.clone();
         balance_unions(&mut rel);
@@ -62,26 +82,35 @@ fn plan_with(rel: &Rel, columns: &[ColumnId], session: &dyn SessionView, notes: 
     })?;
     // It may be shallower now, or deeper by the inlined functions.
     let depth = Depth::of_rel(&rel).check()?;
-    depth.run(|| {
-        let mut scope = OuterScope::default();
-        fold_rel(&mut rel, session)?;
-        let reads = Arc::new(QueryReads {
-            rel: optimise(rel),
-            outputs: columns.to_vec(),
-        });
-        let mut builder = Builder::for_query(session, &reads);
-        if let Some(verbose) = notes {
-            builder = builder.noting(Recorder::new(Arc::new(Names::of_query(&reads.rel, verbose))));
-        }
-        let plan = builder.build_exactly(&reads.rel, columns, &mut scope)?;
-        match scope.columns() {
-            [column, ..] if notes.is_none() => Err(SqlError::new(
-                SqlState::INTERNAL_ERROR,
-                format!("column {} is used outside of the relation that produces it", column.0),
-            )),
-            _ => Ok(QueryPlan { plan, depth }),
-        }
-    })
+    depth.run(|| fold_rel(&mut rel, session).map(|()| (rel, depth)))
+}
+
+/// Optimizes and compiles a folded query. `notes` says whether they are verbose, if there are to be any.
+pub(super) fn plan_folded(
+    rel: Rel,
+    columns: &[ColumnId],
+    session: &dyn SessionView,
+    parameters: Option<&[Datum]>,
+    notes: Option<bool>,
+) -> SqlResult<(Arc<dyn Plan>, Dependencies)> {
+    let mut estimator = Estimator::new(session, parameters);
+    estimator.learn(&rel);
+    let reads = Arc::new(QueryReads {
+        rel: optimise(&estimator, rel),
+        outputs: columns.to_vec(),
+    });
+    let (mut builder, mut scope) = (Builder::for_query(&estimator, &reads), OuterScope::default());
+    if let Some(verbose) = notes {
+        builder = builder.noting(Recorder::new(Arc::new(Names::of_query(&reads.rel, verbose))));
+    }
+    let plan = builder.build_exactly(&reads.rel, columns, &mut scope)?;
+    match scope.columns() {
+        [column, ..] if notes.is_none() => Err(SqlError::new(
+            SqlState::INTERNAL_ERROR,
+            format!("column {} is used outside of the relation that produces it", column.0),
+        )),
+        _ => Ok((plan, estimator.into_dependencies())),
+    }
 }
 
 /// Plans and runs a query.
@@ -136,6 +165,7 @@ impl QueryScope {
             writes: Arc::default(),
             observer: None,
             once,
+            hashed: Mutex::default(),
             reads: Mutex::default(),
         };
         Self {
@@ -184,7 +214,7 @@ impl QueryScope {
     /// Plans a query for this scope.
     pub(crate) fn plan(&self, rel: &Rel, columns: &[ColumnId]) -> SqlResult<QueryPlan> {
         match &self.runtime.observer {
-            Some(observer) => observer.plan(rel, columns),
+            Some(observer) => observer.plan(rel, columns, &self.runtime.parameters),
             None => plan_query(rel, columns, &*self.runtime.session),
         }
     }
@@ -241,14 +271,15 @@ impl CompiledExprs {
 
     fn compile(layout: &Layout, exprs: &[&Expr], session: &dyn SessionView) -> SqlResult<Self> {
         let mut scope = OuterScope::default();
-        let mut builder = Builder::new(session);
+        let estimator = Estimator::new(session, None);
+        let mut builder = Builder::new(&estimator);
         let mut expressions = builder.expressions(layout, &mut scope);
         let mut programs = Vec::with_capacity(exprs.len());
         for expr in exprs {
             let mut expr = (*expr).clone();
             inline_expr(&mut expr, session)?;
             fold(&mut expr, session)?;
-            crate::optimizer::optimise_subqueries(&mut expr);
+            crate::optimizer::optimise_subqueries(&estimator, &mut expr);
             programs.push(expressions.program(&expr)?);
         }
         let subplans = expressions.finish();

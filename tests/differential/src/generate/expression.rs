@@ -177,6 +177,10 @@ impl Generator {
             ),
             (_, 3) => format!("{value} {not}BETWEEN {} AND {}", bare(), bare()),
             (_, 4) => format!("{value} {operator} {}", self.column(scope, kind)),
+            (_, 12) => {
+                let (id, known) = (&scope.columns[0], self.literal(scope.columns[0].1));
+                format!("({value}, {}) {operator} ({}, {known})", id.0, self.literal(kind))
+            }
             (Kind::Int, 5) => format!("{value} {operator} {}", self.slot(self.pick(&[&NUMERIC, &LARGE]))),
             (Kind::Int, 6) => format!("{value} = ANY ({})", self.literal(Kind::Array)),
             (Kind::Text, 5..=7) => format!("{value} {not}LIKE {}", self.slot(&PATTERN)),

@@ -1,396 +1,208 @@
-//! Choice of the access path of a scan: conditions on the leading keys of an index, and orders that an index has anyway.
+//! Choice of the access path of a scan.
+//!
+//! On a large analyzed table the cheapest path wins, which may be the table scan. On any other, the kind of condition decides,
+//! and an index is always preferred: the scan gives it up if it names too many rows.
 
+use std::cmp::Ordering;
+
+use super::Builder;
+use super::conditions::{Condition, conditions_of, is_known};
+use super::index_use::{IndexUse, Reach, value_program};
 use super::keys::IndexView;
-use super::{Builder, Built, Needed, project_needs};
 use crate::SqlResult;
-use crate::bound::{Comparison, Expr, ExprKind, Rel, Scan, SortKey};
-use crate::eval::compile::plain_comparison;
-use crate::eval::{Compiler, Layout, OuterScope, Program};
-use crate::functions::Function;
-use crate::optimizer::fold::{split_conjuncts, substitute};
-use crate::relational::access::{Access, IndexAccess};
+use crate::bound::{Expr, ExprKind, Scan};
+use crate::eval::OuterScope;
+use crate::optimizer::estimate::{FETCH_COST, rows_of_table};
+use crate::optimizer::estimator::is_large;
+use crate::optimizer::selectivity::conjuncts_of;
+use crate::relational::access::{Access, Arm};
 
-/// A condition `value op known` whose known side stands before the scan begins.
-pub(super) struct Condition<'e> {
-    /// Position among the scan's conditions.
-    number: usize,
-    /// What an index may have as a key.
-    pub(super) value: &'e Expr,
-    pub(super) kind: ConditionKind<'e>,
-}
+/// Rows of a table from which on it is scanned in place of an expensive index. Scanning a smaller one saves little, and locks all
+/// of it under SERIALIZABLE.
+const SCANNED_ROWS_MIN: f64 = 10_000.0;
 
+/// Arms of an OR at most that are looked up one by one.
+const ARM_COUNT_MAX: usize = 1000;
+
+/// How good an access path is.
 #[derive(Clone, Copy)]
-pub(super) enum ConditionKind<'e> {
-    Compare(Comparison, &'e Expr),
-    AnyOf(&'e Expr),
-    NotNull,
-}
-
-impl ConditionKind<'_> {
-    fn is_equal(&self) -> bool {
-        matches!(self, ConditionKind::Compare(Comparison::Equal, _))
-    }
-
-    fn is_lower(&self) -> bool {
-        use Comparison::{Greater, GreaterOrEqual};
-        matches!(self, ConditionKind::Compare(Greater | GreaterOrEqual, _))
-    }
-
-    fn is_upper(&self) -> bool {
-        use Comparison::{Less, LessOrEqual};
-        matches!(self, ConditionKind::Compare(Less | LessOrEqual, _))
-    }
-}
-
-/// What an index could do: how many rows it leaves, roughly, in classes (smaller is better).
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Merit {
-    rows: u8,
+pub(super) struct Merit {
+    pub(super) reach: Reach,
+    /// Zero unless the table is large.
+    pub(super) cost: f64,
     /// More conditions used leave fewer rows.
     unused: usize,
     is_secondary: bool,
 }
 
-/// The conditions that an index uses.
-#[derive(Default)]
-struct Use<'c, 'e> {
-    equal: Vec<&'c Condition<'e>>,
-    any_of: Option<&'c Condition<'e>>,
-    lower: Option<&'c Condition<'e>>,
-    upper: Option<&'c Condition<'e>>,
-    not_null: Option<&'c Condition<'e>>,
-}
-
-impl Use<'_, '_> {
-    fn numbers(&self) -> Vec<usize> {
-        let rest = [self.any_of, self.lower, self.upper, self.not_null];
-        let used = self.equal.iter().copied().chain(rest.into_iter().flatten());
-        used.map(|condition| condition.number).collect()
+impl Merit {
+    fn compare(&self, other: &Merit) -> Ordering {
+        let is_many = |merit: &Merit| merit.reach != Reach::OneRow;
+        let rules = |merit: &Merit| (merit.reach, merit.unused, merit.is_secondary);
+        (is_many(self).cmp(&is_many(other)))
+            .then(self.cost.total_cmp(&other.cost))
+            .then(rules(self).cmp(&rules(other)))
     }
 }
 
 impl Builder<'_> {
-    pub(super) fn choose_access(
-        &mut self,
+    /// The access path for a scan whose order does not matter.
+    pub(super) fn choose_access(&self, scan: &Scan, conjuncts: &[Expr], scope: &mut OuterScope) -> SqlResult<Access> {
+        Ok(self
+            .best_access(scan, conjuncts, scope)?
+            .map_or(Access::Full, |(_, access)| access))
+    }
+
+    /// The best path through indexes, if it beats a table scan.
+    pub(super) fn best_access(
+        &self,
         scan: &Scan,
         conjuncts: &[Expr],
         scope: &mut OuterScope,
-    ) -> SqlResult<Access> {
-        let conditions = conditions_of(conjuncts, scan);
-        if conditions.is_empty() {
-            return Ok(Access::Full);
+    ) -> SqlResult<Option<(Merit, Access)>> {
+        if conjuncts.is_empty() {
+            return Ok(None);
         }
-        let mut best: Option<(Merit, IndexView<'_>, Use<'_, '_>)> = None;
-        for index in IndexView::all(scan, self.session) {
-            if !index.covers(conjuncts) {
-                continue;
-            }
-            let Some((merit, used)) = usable(&index, &conditions) else {
+        let (views, conditions) = (IndexView::all(scan, self.session), conditions_of(conjuncts, scan));
+        let single = self.best_index(scan, &views, conjuncts, &conditions);
+        let mut union: Option<(Merit, usize)> = None;
+        for number in
+            (0..conjuncts.len()).filter(|_| single.as_ref().is_none_or(|(merit, _)| merit.reach != Reach::OneRow))
+        {
+            let Some((merit, _)) = self.union(scan, &views, conjuncts, number, &mut OuterScope::default())? else {
                 continue;
             };
-            if best.as_ref().is_none_or(|(known, ..)| merit < *known) {
-                best = Some((merit, index, used));
+            let rival = union
+                .map(|(merit, _)| merit)
+                .or(single.as_ref().map(|(merit, _)| *merit));
+            if rival.is_none_or(|rival| merit.compare(&rival).is_lt()) {
+                union = Some((merit, number));
             }
         }
-        match best {
-            Some((_, index, used)) => Ok(Access::Index(access_of(&index, &used, scope)?)),
-            None => Ok(Access::Full),
+        let rows = rows_of_table(&scan.table);
+        let beats_scan = |merit: &Merit| merit.cost <= rows || rows < SCANNED_ROWS_MIN;
+        match (union, single) {
+            (Some((merit, number)), _) if beats_scan(&merit) => self.union(scan, &views, conjuncts, number, scope),
+            (_, Some((merit, used))) if beats_scan(&merit) => Ok(Some((merit, Access::Index(used.compile(scope)?)))),
+            _ => Ok(None),
         }
     }
 
-    /// A scan that gives its rows in the order of sort keys, if an index has that order and reading by it costs no more
-    /// than reading the table: by the primary key always, by another index where a LIMIT ends it early and no other
-    /// condition makes it read on and on.
-    pub(super) fn ordered_access(
-        &mut self,
+    fn best_index<'c, 'e>(
+        &self,
+        scan: &Scan,
+        views: &'c [IndexView<'c>],
+        conjuncts: &[Expr],
+        conditions: &'c [Condition<'e>],
+    ) -> Option<(Merit, IndexUse<'c, 'e>)> {
+        let candidates = views.iter().filter_map(|view| {
+            let (implied, used) = (view.covers(conjuncts, self.estimator)?, IndexUse::of(view, conditions));
+            let reach = used.reach()?;
+            let cost = match is_large(&scan.table) && reach != Reach::OneRow {
+                true => self.index_rows(scan, conjuncts, &used, &implied) * row_cost(&used),
+                false => 0.0,
+            };
+            let merit = Merit {
+                reach,
+                cost,
+                unused: conditions.len().saturating_sub(used.numbers().len()),
+                is_secondary: !view.index.primary,
+            };
+            Some((merit, used))
+        });
+        candidates.min_by(|(a, _), (b, _)| a.compare(b))
+    }
+
+    /// Rows that an index names. The conjuncts at `implied` imply its predicate.
+    pub(super) fn index_rows(
+        &self,
         scan: &Scan,
         conjuncts: &[Expr],
-        keys: &[SortKey],
-        has_limit: bool,
+        used: &IndexUse<'_, '_>,
+        implied: &[usize],
+    ) -> f64 {
+        let numbers = used.numbers();
+        let applied = (0..conjuncts.len()).filter(|number| numbers.contains(number) || implied.contains(number));
+        let share = self.estimator.selectivity(applied.map(|number| &conjuncts[number]));
+        (rows_of_table(&scan.table) * share).max(1.0)
+    }
+
+    /// A path that reads each arm of one conjunct, an OR, by its own index.
+    fn union(
+        &self,
+        scan: &Scan,
+        views: &[IndexView<'_>],
+        conjuncts: &[Expr],
+        number: usize,
         scope: &mut OuterScope,
-    ) -> SqlResult<Option<Access>> {
-        if scan.members.is_some() {
+    ) -> SqlResult<Option<(Merit, Access)>> {
+        let alternatives = arms_of(&conjuncts[number]);
+        if !(2..=ARM_COUNT_MAX).contains(&alternatives.len()) {
             return Ok(None);
         }
-        let conditions = conditions_of(conjuncts, scan);
-        let indexes: Vec<IndexView<'_>> = IndexView::all(scan, self.session)
-            .into_iter()
-            .filter(|index| index.covers(conjuncts))
-            .collect();
-        let best = indexes
+        let others = conjuncts
             .iter()
-            .filter_map(|index| usable(index, &conditions).map(|(merit, _)| merit))
-            .min();
-        for index in &indexes {
-            let used = uses_of(index, &conditions);
-            let Some(reverse) = order_of(index, used.equal.len(), keys) else {
-                continue;
-            };
-            if used.any_of.is_some() {
-                continue;
-            }
-            let numbers = used.numbers();
-            let reads_rest = numbers.len() + index.implied(conjuncts) < conjuncts.len();
-            if !index.index.primary && (!has_limit || reads_rest) {
-                continue;
-            }
-            // Another index may leave so few rows that sorting them is nothing.
-            let is_best = best.as_ref().is_none_or(|best| {
-                best.rows >= 3 || usable(index, &conditions).is_some_and(|(merit, _)| merit.rows <= best.rows)
-            });
-            if !is_best {
-                continue;
-            }
-            let mut access = access_of(index, &used, scope)?;
-            access.reverse = reverse;
-            access.ordered = true;
-            return Ok(Some(Access::Index(access)));
-        }
-        Ok(None)
-    }
-
-    /// A sorted relation read in index order, without a sort.
-    pub(super) fn ordered(
-        &mut self,
-        input: &Rel,
-        keys: &[SortKey],
-        has_limit: bool,
-        needed: &Needed,
-        scope: &mut OuterScope,
-    ) -> SqlResult<Option<Built>> {
-        let (columns, base) = match input {
-            Rel::Project { input, columns } => (Some(columns), &**input),
-            other => (None, other),
-        };
-        let (scan, conjuncts) = match base {
-            Rel::Scan(scan) => (scan, Vec::new()),
-            Rel::Filter { input, predicate } => match &**input {
-                Rel::Scan(scan) => (scan, split_conjuncts(predicate.clone())),
-                _ => return Ok(None),
-            },
-            _ => return Ok(None),
-        };
-        if conjuncts.iter().any(super::never_holds) {
-            return Ok(None);
-        }
-        let mut keys = keys.to_vec();
-        if let Some(columns) = columns {
-            let map = columns
+            .enumerate()
+            .filter(|(other, conjunct)| *other != number && is_simple(conjunct));
+        let (mut arms, mut total) = (Vec::new(), None::<Merit>);
+        for alternative in alternatives {
+            let own = conjuncts_of(alternative);
+            let all: Vec<Expr> = own
                 .iter()
-                .map(|(column, value)| (column.id, value.clone()))
+                .chain(others.clone().map(|(_, conjunct)| conjunct))
+                .cloned()
                 .collect();
-            keys.iter_mut().for_each(|key| substitute(&mut key.expr, &map));
-        }
-        if keys.iter().any(|key| key.expr.has_subquery() || key.expr.is_volatile()) {
-            return Ok(None);
-        }
-        let Some(access) = self.ordered_access(scan, &conjuncts, &keys, has_limit, scope)? else {
-            return Ok(None);
-        };
-        let Some(columns) = columns else {
-            let plan = self.scan_by(scan, &conjuncts, access, needed, scope)?;
-            return Ok(Some(Ok(self.describe(base, plan))));
-        };
-        let plan = self.scan_by(scan, &conjuncts, access, &project_needs(columns, needed), scope)?;
-        let plan = self.describe(base, plan);
-        let plan = self.project_over(plan, columns, needed, scope)?;
-        Ok(Some(Ok(self.describe(input, plan))))
-    }
-}
-
-fn conditions_of<'e>(conjuncts: &'e [Expr], scan: &Scan) -> Vec<Condition<'e>> {
-    let conditions = conjuncts.iter().enumerate();
-    conditions
-        .flat_map(|(number, conjunct)| conditions_in(number, conjunct, scan))
-        .collect()
-}
-
-fn access_of(index: &IndexView<'_>, used: &Use<'_, '_>, scope: &mut OuterScope) -> SqlResult<IndexAccess> {
-    let mut bound = |condition: Option<&Condition<'_>>| match condition.map(|condition| condition.kind) {
-        Some(ConditionKind::Compare(comparison, value)) => Ok(Some((value_program(value, scope)?, comparison))),
-        _ => SqlResult::Ok(None),
-    };
-    let (lower, upper) = (bound(used.lower)?, bound(used.upper)?);
-    let mut equal = Vec::with_capacity(used.equal.len());
-    for condition in &used.equal {
-        equal.extend(bound(Some(condition))?.map(|(program, _)| program));
-    }
-    let any_of = match used.any_of.map(|condition| condition.kind) {
-        Some(ConditionKind::AnyOf(array)) => Some(value_program(array, scope)?),
-        _ => None,
-    };
-    Ok(IndexAccess {
-        index: index.index.id,
-        equal,
-        any_of,
-        lower,
-        upper,
-        not_null: used.not_null.is_some(),
-        conditions: used.numbers(),
-        reverse: false,
-        ordered: false,
-    })
-}
-
-pub(super) fn value_program(value: &Expr, scope: &mut OuterScope) -> SqlResult<Program> {
-    Compiler::new(&Layout::default(), scope, None).compile(value)
-}
-
-/// The conditions an index can use: equalities on its leading keys, then one IN or a range.
-fn uses_of<'c, 'e>(index: &IndexView<'_>, conditions: &'c [Condition<'e>]) -> Use<'c, 'e> {
-    let mut used = Use::default();
-    for position in 0..index.index.keys.len() {
-        let of_key = |is_kind: &dyn Fn(&ConditionKind<'_>) -> bool| {
-            conditions
+            let conditions = conditions_of(&all, scan);
+            let gates = own
                 .iter()
-                .find(|condition| is_kind(&condition.kind) && index.is_key(position, condition.value))
-        };
-        if let Some(condition) = of_key(&|kind| kind.is_equal()) {
-            used.equal.push(condition);
-            continue;
-        }
-        used.any_of = of_key(&|kind| matches!(kind, ConditionKind::AnyOf(_)));
-        if used.any_of.is_none() {
-            used.lower = of_key(&|kind| kind.is_lower());
-            used.upper = of_key(&|kind| kind.is_upper());
-            if used.lower.is_none() && used.upper.is_none() {
-                used.not_null = of_key(&|kind| matches!(kind, ConditionKind::NotNull));
+                .filter(|conjunct| is_known(conjunct, scan) && !conjunct.may_raise());
+            let gates: Vec<_> = gates.map(|gate| value_program(gate, scope)).collect::<SqlResult<_>>()?;
+            let best = self.best_index(scan, views, &all, &conditions);
+            match &best {
+                None if gates.is_empty() => return Ok(None),
+                // An arm such as `$1 IS NULL` is usually false.
+                Some((merit, _)) if gates.len() < own.len() => total = Some(add_arm(total, *merit)),
+                Some(_) | None => {}
             }
+            let access = best.map(|(_, used)| used.compile(scope)).transpose()?;
+            arms.push(Arm { gates, access });
         }
-        break;
-    }
-    used
-}
-
-/// The conditions an index can use, and how good that is.
-fn usable<'c, 'e>(index: &IndexView<'_>, conditions: &'c [Condition<'e>]) -> Option<(Merit, Use<'c, 'e>)> {
-    let used = uses_of(index, conditions);
-    let is_whole = used.equal.len() == index.index.keys.len();
-    let rows = match (used.equal.len(), &used) {
-        (_, _) if is_whole && index.index.unique => 0,
-        (
-            _,
-            Use {
-                any_of: Some(condition),
-                ..
-            },
-        ) => {
-            let completes = used.equal.len() + 1 == index.index.keys.len() && index.index.unique;
-            debug_assert!(matches!(condition.kind, ConditionKind::AnyOf(_)), "chosen as one");
-            if completes { 1 } else { 2 }
-        }
-        (1.., _) => 2,
-        (
-            0,
-            Use {
-                lower: Some(_),
-                upper: Some(_),
-                ..
-            },
-        ) => 3,
-        (0, Use { lower: Some(_), .. } | Use { upper: Some(_), .. }) => 4,
-        // IS NOT NULL alone, and nothing at all, leave too many rows to fetch them one by one.
-        (0, _) => return None,
-    };
-    let merit = Merit {
-        rows,
-        // An index that has a column twice uses a condition twice.
-        unused: conditions.len().saturating_sub(used.numbers().len()),
-        is_secondary: !index.index.primary,
-    };
-    Some((merit, used))
-}
-
-/// Whether the index's order, after keys that are fixed by equalities, is that of sort keys; `true` if it is read from the
-/// end.
-fn order_of(index: &IndexView<'_>, fixed: usize, keys: &[SortKey]) -> Option<bool> {
-    let all = index.index.keys.len();
-    let is_fixed = |key: &SortKey| (0..fixed).any(|position| index.is_key(position, &key.expr));
-    let mut reverse = None;
-    for (position, key) in (fixed..).zip(keys.iter().filter(|key| !is_fixed(key))) {
-        if position == all {
-            // Behind all keys of a unique index no two rows are left to be ordered.
-            let is_decided = index.index.unique && index.has_no_nulls();
-            return is_decided.then_some(reverse.unwrap_or(false));
-        }
-        if !index.is_key(position, &key.expr) {
-            return None;
-        }
-        let column = &index.index.keys[position];
-        let (same, flipped) = (
-            (key.descending, key.nulls_first) == (column.descending, column.nulls_first),
-            (key.descending, key.nulls_first) == (!column.descending, !column.nulls_first),
-        );
-        // Where no NULL can be, it does not matter where NULLs go.
-        let no_nulls = index.is_not_null(position);
-        let is_reverse = match (same, flipped) {
-            (true, _) => false,
-            (_, true) => true,
-            _ if no_nulls => key.descending != column.descending,
-            _ => return None,
-        };
-        if reverse.is_some_and(|known| known != is_reverse) {
-            return None;
-        }
-        reverse = Some(is_reverse);
-    }
-    reverse
-}
-
-/// A conjunct as conditions on values of the scan; a comparison of two of them could be read from either side.
-pub(super) fn conditions_in<'e>(number: usize, conjunct: &'e Expr, scan: &Scan) -> Vec<Condition<'e>> {
-    let condition = |value: &'e Expr, kind: ConditionKind<'e>| Condition { number, value, kind };
-    let reads_scan = |value: &Expr| !is_known(value, scan) && !value.has_subquery() && !value.is_volatile();
-    match &conjunct.kind {
-        ExprKind::Call { function, args } => {
-            let ([left, right], Some(comparison)) = (args.as_slice(), key_comparison(function)) else {
-                return Vec::new();
-            };
-            if reads_scan(left) && is_known(right, scan) {
-                vec![condition(left, ConditionKind::Compare(comparison, right))]
-            } else if reads_scan(right) && is_known(left, scan) {
-                vec![condition(right, ConditionKind::Compare(comparison.commuted(), left))]
-            } else {
-                Vec::new()
-            }
-        }
-        ExprKind::ArrayCompare {
-            operator,
-            all: false,
-            left,
-            array,
-        } if key_comparison(operator) == Some(Comparison::Equal) && reads_scan(left) && is_known(array, scan) => {
-            vec![condition(left, ConditionKind::AnyOf(array))]
-        }
-        ExprKind::IsNotNull(value) if reads_scan(value) => vec![condition(value, ConditionKind::NotNull)],
-        _ => Vec::new(),
+        let condition = number;
+        Ok(total.map(|merit| (merit, Access::Union { arms, condition })))
     }
 }
 
-/// The comparison a function makes, if keys are ordered by it. `<>` is no use.
-fn key_comparison(function: &Function) -> Option<Comparison> {
-    let comparison = plain_comparison(function).or(match function.name {
-        "bpchareq" => Some(Comparison::Equal),
-        "bpcharlt" => Some(Comparison::Less),
-        "bpcharle" => Some(Comparison::LessOrEqual),
-        "bpchargt" => Some(Comparison::Greater),
-        "bpcharge" => Some(Comparison::GreaterOrEqual),
-        _ => None,
-    })?;
-    (comparison != Comparison::NotEqual).then_some(comparison)
+/// The cost of each row that an index names.
+pub(super) fn row_cost(used: &IndexUse<'_, '_>) -> f64 {
+    match used.view.index.primary && used.any_of.is_none() {
+        true => 1.0,
+        false => FETCH_COST,
+    }
 }
 
-/// Whether a value is known before the scan begins.
-fn is_known(value: &Expr, scan: &Scan) -> bool {
-    if value.has_subquery() || value.is_volatile() {
-        return false;
+/// A union is as good as its worst arm, and loses a tie.
+fn add_arm(total: Option<Merit>, arm: Merit) -> Merit {
+    Merit {
+        reach: total.map_or(Reach::ListedRows, |total| total.reach).max(arm.reach),
+        cost: total.map_or(0.0, |total| total.cost) + arm.cost,
+        unused: usize::MAX,
+        is_secondary: true,
     }
-    let columns = value.columns();
-    let mut own = scan
-        .columns
-        .iter()
-        .map(|(column, _)| column.id)
-        .chain(scan.row_key)
-        .chain(scan.table_oid);
-    !own.any(|column| columns.contains(&column))
+}
+
+/// Whether a conjunct is worth copying for each arm of another.
+fn is_simple(conjunct: &Expr) -> bool {
+    !matches!(conjunct.kind, ExprKind::Or(_)) && !conjunct.has_subquery()
+}
+
+/// The arms of an OR and of the ORs among them; of any other condition, itself.
+fn arms_of(condition: &Expr) -> Vec<&Expr> {
+    let (mut arms, mut open) = (Vec::new(), vec![condition]);
+    while let Some(next) = open.pop() {
+        match &next.kind {
+            ExprKind::Or(operands) => open.extend(operands.iter().rev()),
+            _ => arms.push(next),
+        }
+    }
+    arms
 }

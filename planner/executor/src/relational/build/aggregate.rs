@@ -7,12 +7,16 @@ use super::{Builder, Built, Needed, internal};
 use storage::Datum;
 
 use crate::bound::visit::aggregate_exprs;
-use crate::bound::{AggregateCall, Expr, ExprKind, OutputColumn, Rel, SortKey};
+use crate::bound::{AggregateCall, ColumnId, Expr, ExprKind, OutputColumn, Rel, SetKind, SortKey};
 use crate::eval::{Layout, OuterScope};
-use crate::optimizer::fold::{conjunction, split_conjuncts};
+use crate::optimizer::estimate::filtered_scan;
+use crate::optimizer::fold::conjunction;
 use crate::relational::accumulate::AggregateProgram;
 use crate::relational::operators::aggregate::AggregatePlan;
 use crate::{SqlResult, Type};
+
+/// Most aggregates of a query that are read from the ends of indexes.
+const EXTREME_COUNT_MAX: usize = 32;
 
 impl Builder<'_> {
     pub(super) fn aggregate(
@@ -35,7 +39,7 @@ impl Builder<'_> {
             aggregate_exprs(call, &mut note);
         }
         let first = match (groups, aggregates, sets) {
-            ([], [(_, call)], [] | [_]) => self.extreme_input(input, call, scope)?,
+            ([], _, [] | [_]) if is_repeatable => self.extreme_rows(input, aggregates, &needed),
             _ => None,
         };
         let input = self.build(first.as_ref().unwrap_or(input), &needed, scope)?;
@@ -78,24 +82,39 @@ impl Builder<'_> {
 }
 
 impl Builder<'_> {
-    /// For `min(x)` and `max(x)` over a table with an index on `x`: the one row that decides, read from the index's end.
-    fn extreme_input(&mut self, input: &Rel, call: &AggregateCall, scope: &mut OuterScope) -> SqlResult<Option<Rel>> {
+    /// For aggregates that are all `min` or `max` of indexed values: the row that decides each, one after the other.
+    fn extreme_rows(&self, input: &Rel, aggregates: &[(OutputColumn, AggregateCall)], needed: &Needed) -> Option<Rel> {
+        let (scan, _) = filtered_scan(input).filter(|_| aggregates.len() <= EXTREME_COUNT_MAX)?;
+        let columns = scan.columns.iter().map(|(column, _)| column.clone());
+        let columns: Vec<OutputColumn> = columns.filter(|column| needed.contains(&column.id)).collect();
+        let ids: Vec<ColumnId> = columns.iter().map(|column| column.id).collect();
+        let rows: Option<Vec<Rel>> = aggregates
+            .iter()
+            .map(|(_, call)| self.extreme_row(input, call))
+            .collect();
+        rows?.into_iter().reduce(|left, right| Rel::SetOperation {
+            kind: SetKind::Union,
+            all: true,
+            left: Box::new(left),
+            left_columns: ids.clone(),
+            right: Box::new(right),
+            right_columns: ids.clone(),
+            columns: columns.clone(),
+        })
+    }
+
+    /// The one row that decides `min(x)` or `max(x)`, if it is at the end of an index.
+    fn extreme_row(&self, input: &Rel, call: &AggregateCall) -> Option<Rel> {
         let descending = match call.function.name {
             "min" => false,
             "max" => true,
-            _ => return Ok(None),
+            _ => return None,
         };
         let ([value], None, true) = (call.args.as_slice(), &call.filter, call.order.is_empty()) else {
-            return Ok(None);
+            return None;
         };
-        let (scan, mut conjuncts) = match input {
-            Rel::Scan(scan) => (scan, Vec::new()),
-            Rel::Filter { input, predicate } => match &**input {
-                Rel::Scan(scan) => (scan, split_conjuncts(predicate.clone())),
-                _ => return Ok(None),
-            },
-            _ => return Ok(None),
-        };
+        let (scan, conjuncts) = filtered_scan(input)?;
+        let mut conjuncts = conjuncts.to_vec();
         let key = |nulls_first| SortKey {
             expr: value.clone(),
             descending,
@@ -106,23 +125,20 @@ impl Builder<'_> {
             ty: Type::BOOL,
             position: None,
         });
-        if value.has_subquery() || value.is_volatile() {
-            return Ok(None);
-        }
+        let filtered = Rel::Filter {
+            input: Box::new(Rel::Scan(scan.clone())),
+            predicate: conjunction(conjuncts)?,
+        };
         for nulls_first in [descending, !descending] {
             let keys = vec![key(nulls_first)];
-            if self.ordered_access(scan, &conjuncts, &keys, true, scope)?.is_none() {
+            if self.in_order(&filtered, &keys, 1.0).is_none() {
                 continue;
             }
-            let filtered = Rel::Filter {
-                input: Box::new(Rel::Scan(scan.clone())),
-                predicate: conjunction(conjuncts).unwrap_or_else(|| value.clone()),
-            };
             let sorted = Rel::Sort {
                 input: Box::new(filtered),
                 keys,
             };
-            return Ok(Some(Rel::Limit {
+            return Some(Rel::Limit {
                 input: Box::new(sorted),
                 limit: Some(Expr {
                     kind: ExprKind::Literal(Datum::Int8(1)),
@@ -131,9 +147,9 @@ impl Builder<'_> {
                 }),
                 offset: None,
                 with_ties: false,
-            }));
+            });
         }
-        Ok(None)
+        None
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::access::{ConditionKind, conditions_in, value_program};
+use super::conditions::{ConditionKind, condition_of};
+use super::index_use::value_program;
 use super::{Builder, Built, Needed};
 use crate::SqlResult;
 use crate::bound::{Expr, ExprKind, Members, PartitionChild, PartitionNode, Rel, RelationRef, Scan};
@@ -175,7 +176,7 @@ fn test_of(node: &PartitionNode, scan: &Scan, conjuncts: &[Expr], scope: &mut Ou
                 }
             }
             _ => {
-                for condition in conditions_in(number, conjunct, scan) {
+                if let Some(condition) = condition_of(number, conjunct, scan) {
                     let Some((part, ty)) = part_of(condition.value) else {
                         continue;
                     };
@@ -188,7 +189,12 @@ fn test_of(node: &PartitionNode, scan: &Scan, conjuncts: &[Expr], scope: &mut Ou
                             Some((part, TestKind::AnyOf(value_program(array, scope)?, ty)))
                         }
                         ConditionKind::NotNull => Some((part, TestKind::NotNull)),
-                        ConditionKind::Compare(..) | ConditionKind::AnyOf(_) => None,
+                        ConditionKind::Compare(..)
+                        | ConditionKind::CompareTime(..)
+                        | ConditionKind::CompareRows(..)
+                        | ConditionKind::AnyOf(_)
+                        | ConditionKind::StartsWith(..)
+                        | ConditionKind::IsNull => None,
                     });
                 }
             }

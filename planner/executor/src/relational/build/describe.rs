@@ -13,8 +13,8 @@ use crate::deparse::bound::Deparser;
 use crate::deparse::names::Names;
 use crate::eval::Layout;
 use crate::explain::node::{DescribedPlan, Detail, Kind, Measure, Node, Removed, Strategy, Subplan, Target, address};
-use crate::optimizer::estimate::estimate;
 use crate::optimizer::fold::split_conjuncts;
+use crate::optimizer::push::RECURSION_ROUNDS;
 use crate::relational::access::Access;
 use crate::relational::adaptive::AdaptivePlan;
 use crate::relational::adaptive::row_plan;
@@ -23,12 +23,14 @@ use crate::relational::operators::append::AppendPlan;
 use crate::relational::operators::dependent_join::DependentJoinPlan;
 use crate::relational::operators::filter::FilterPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
+use crate::relational::operators::hashed_scan::HashedScanPlan;
 use crate::relational::operators::nested_loop::NestedLoopPlan;
 use crate::relational::operators::project::ProjectPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::sort::SortPlan;
 use crate::relational::operators::spool::SpoolPlan;
 use crate::relational::operators::values::ValuesPlan;
+use crate::relational::operators::with_values::WithValuesPlan;
 use crate::relational::plan::Plan;
 use crate::types::oid;
 
@@ -151,7 +153,7 @@ impl Builder<'_> {
             kind,
             details,
             removes,
-            rows: estimate(rel),
+            rows: self.estimator.rows(rel),
             width: self.width(layout),
             output: layout
                 .columns()
@@ -176,8 +178,7 @@ impl Builder<'_> {
             kind: Kind::Plain("Recursive Union"),
             details: Vec::new(),
             removes: None,
-            // PostgreSQL expects ten rounds, too.
-            rows: estimate(start) * 10.0,
+            rows: self.estimator.rows(start) * RECURSION_ROUNDS,
             width: self.width(layout),
             output: layout
                 .columns()
@@ -207,10 +208,11 @@ impl Builder<'_> {
 /// The plan that reads or computes, without what only decides how it is run.
 fn core_of(plan: &Arc<dyn Plan>) -> Arc<dyn Plan> {
     let plan = row_plan(plan);
-    match plan.as_any().downcast_ref::<SpoolPlan>() {
-        Some(spool) => spool.input.clone(),
-        None => plan,
-    }
+    let any = plan.as_any();
+    let inner = (any.downcast_ref::<SpoolPlan>().map(|spool| &spool.input))
+        .or_else(|| any.downcast_ref::<WithValuesPlan>().map(|values| &values.input))
+        .or_else(|| any.downcast_ref::<HashedScanPlan>().map(|hashed| &hashed.scan));
+    inner.map_or_else(|| plan.clone(), core_of)
 }
 
 /// The step that a plan shows first.
@@ -312,14 +314,15 @@ fn kind_of(rel: &Rel, plan: &dyn Plan, deparser: Deparser<'_>) -> Option<Descrip
             }
             (Kind::Window { sorts }, Vec::new(), None)
         }
-        Rel::Sort { keys, .. } => match plan.as_any().is::<SortPlan>() {
-            true => (
-                Kind::Plain("Sort"),
-                vec![Detail::List("Sort Key", deparser.sort_keys(keys))],
-                None,
-            ),
-            false => return None,
-        },
+        Rel::Sort { keys, .. } => {
+            let presorted = &keys[..plan.as_any().downcast_ref::<SortPlan>()?.presorted];
+            let mut details = vec![Detail::List("Sort Key", deparser.sort_keys(keys))];
+            if presorted.is_empty() {
+                return Some((Kind::Plain("Sort"), details, None));
+            }
+            details.push(Detail::List("Presorted Key", deparser.sort_keys(presorted)));
+            (Kind::Plain("Incremental Sort"), details, None)
+        }
         Rel::Limit { .. } => plain("Limit"),
         Rel::Distinct { on: Some(_), .. } => plain("Unique"),
         Rel::Distinct { input, on: None } => {
@@ -385,12 +388,9 @@ fn scan_kind(scan: &Scan, conjuncts: &[Expr], plan: &dyn Plan, deparser: Deparse
     };
     let (mut of_index, mut filter) = (Vec::new(), Vec::new());
     let scanned = plan.as_any().downcast_ref::<ScanPlan>();
-    let access = scanned.and_then(|plan| match &plan.access {
-        Access::Index(access) => Some(access),
-        Access::Full => None,
-    });
+    let access = scanned.map_or(&Access::Full, |plan| &plan.access);
     for (number, conjunct) in conjuncts.iter().enumerate() {
-        match access.is_some_and(|access| access.conditions.contains(&number)) {
+        match access.conditions().contains(&number) {
             true => of_index.push(conjunct.clone()),
             false => filter.push(conjunct.clone()),
         }
@@ -402,18 +402,20 @@ fn scan_kind(scan: &Scan, conjuncts: &[Expr], plan: &dyn Plan, deparser: Deparse
         details.push(Detail::Text("Filter", deparser.conditions(&filter)));
     }
     let removes = (!filter.is_empty()).then_some(Removed::Filter);
+    let indexes = access.indexes();
+    let indexes = scan.table.indexes.iter().filter(|index| indexes.contains(&index.id));
+    let mut names: Vec<String> = indexes.map(|index| index.name.clone()).collect();
     let kind = match access {
-        Some(access) => Kind::IndexScan {
+        Access::Index(access) => Kind::IndexScan {
             target,
-            index: scan
-                .table
-                .indexes
-                .iter()
-                .find(|index| index.id == access.index)
-                .map_or_else(String::new, |index| index.name.clone()),
+            index: names.pop().unwrap_or_default(),
             backward: access.reverse,
         },
-        None => Kind::SeqScan(target),
+        Access::Union { .. } => {
+            details.insert(0, Detail::List("Indexes", names));
+            Kind::IndexUnion(target)
+        }
+        Access::Full => Kind::SeqScan(target),
     };
     (kind, details, removes)
 }

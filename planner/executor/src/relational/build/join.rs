@@ -2,11 +2,16 @@
 
 use std::sync::Arc;
 
-use super::{Builder, Built, Needed};
+use super::ordered::Order;
+use super::{Builder, Built, Needed, internal};
+use crate::bound::visit::for_each_input;
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
 use crate::eval::compile::{is_plain_equality, plain_comparison};
 use crate::eval::{Layout, OuterScope};
+use crate::optimizer::estimate::filtered_scan;
 use crate::optimizer::fold::{conjunction, split_conjuncts};
+use crate::optimizer::push::{can_look_up, push};
+use crate::optimizer::selectivity::conjuncts_of;
 use crate::relational::operators::dependent_join::DependentJoinPlan;
 use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::nested_loop::NestedLoopPlan;
@@ -16,29 +21,31 @@ use crate::{SqlResult, Type};
 
 /// An equality between the sides of a join.
 pub(super) struct Pair {
-    left: Expr,
-    right: Expr,
+    pub(super) left: Expr,
+    pub(super) right: Expr,
     function: &'static crate::functions::Function,
 }
 
 impl Builder<'_> {
-    #[allow(clippy::too_many_arguments, reason = "the parts of a join")]
-    pub(super) fn join(
-        &mut self,
-        kind: JoinKind,
-        left: &Rel,
-        right: &Rel,
-        on: Option<&Expr>,
-        lateral: bool,
-        needed: &Needed,
-        scope: &mut OuterScope,
-    ) -> Built {
+    /// Compiles a join. With an `order`, its left side is read in that order, and the join keeps it.
+    pub(super) fn join(&mut self, join: &Rel, order: Option<&Order>, needed: &Needed, scope: &mut OuterScope) -> Built {
+        let Rel::Join {
+            kind,
+            left,
+            right,
+            on,
+            lateral,
+        } = join
+        else {
+            return Err(internal("a relation that is no join was taken for one"));
+        };
+        let (kind, on) = (*kind, on.as_ref());
         let mut below = needed.clone();
         on.iter().for_each(|on| below.extend(on.columns()));
-        if lateral {
-            return self.dependent_join(kind, left, right, on, below, scope);
+        if *lateral {
+            return self.dependent_join(kind, (left, order), right, on, below, scope);
         }
-        let left_plan = self.build(left, &below, scope)?;
+        let left_plan = self.left_side(left, order, &below, scope)?;
         let right_plan = self.build(right, &below, scope)?;
         let (left_layout, right_layout) = (left_plan.layout().clone(), right_plan.layout().clone());
         let (mut pairs, mut rest) = (Vec::new(), Vec::new());
@@ -84,6 +91,12 @@ impl Builder<'_> {
         let on = expressions.programs(&rest)?;
         let subplans = expressions.finish();
         let (lookup, lookup_outer) = lookup.unzip();
+        let lookup_rows_max = match (order, &lookup) {
+            (Some(_), Some(_)) => usize::MAX,
+            (Some(_), None) => return Err(internal("a join that keeps an order has no index")),
+            (None, Some(_)) => (self.estimator.lookup_rows_max(right) as usize).min(usize::MAX - 1),
+            (None, None) => 0,
+        };
         Ok(Arc::new(HashJoinPlan {
             kind,
             left: left_plan,
@@ -93,6 +106,7 @@ impl Builder<'_> {
             on,
             subplans,
             lookup,
+            lookup_rows_max,
             lookup_outer: lookup_outer.unwrap_or_default(),
             layout,
         }))
@@ -108,57 +122,23 @@ impl Builder<'_> {
         layout: &Layout,
         scope: &mut OuterScope,
     ) -> SqlResult<Option<(Arc<dyn Plan>, Vec<usize>)>> {
-        let (scan, predicate) = match right {
-            Rel::Scan(scan) => (scan, None),
-            Rel::Filter { input, predicate } => match &**input {
-                Rel::Scan(scan) => (scan, Some(predicate)),
-                _ => return Ok(None),
-            },
-            _ => return Ok(None),
-        };
-        // Children of INHERITS need not have the indexes of their parent.
-        let is_inherited = scan.members.is_some() && !scan.table.is_partitioned();
-        if is_inherited || matches!(kind, JoinKind::Right | JoinKind::Full) {
+        let Some(filtered) = self
+            .looked_up(right, pairs)
+            .filter(|_| !matches!(kind, JoinKind::Right | JoinKind::Full))
+        else {
             return Ok(None);
-        }
-        // The values of the left keys get column ids of their own, from the end of the range: no statement has so many.
-        let value = |number: usize, ty: Type| Expr {
-            kind: ExprKind::Column(ColumnId(u32::MAX - number as u32)),
-            ty,
-            position: None,
         };
-        let mut conjuncts: Vec<Expr> = pairs
-            .iter()
-            .enumerate()
-            .map(|(number, pair)| Expr {
-                kind: ExprKind::Call {
-                    function: pair.function,
-                    args: vec![pair.right.clone(), value(number, pair.left.ty)],
-                },
-                ty: Type::BOOL,
-                position: None,
-            })
-            .collect();
         let mut inner = OuterScope::default();
-        for number in 0..pairs.len() {
-            inner.slot(ColumnId(u32::MAX - number as u32));
-        }
-        let keys_only = self.choose_access(scan, &conjuncts, &mut inner)?;
-        if matches!(keys_only, crate::relational::access::Access::Full) {
-            return Ok(None);
-        }
-        conjuncts.extend(predicate.cloned().into_iter().flat_map(split_conjuncts));
-        let Some(condition) = conjunction(conjuncts) else {
-            return Ok(None);
-        };
         for (number, pair) in pairs.iter().enumerate() {
-            self.note_lookup_value(ColumnId(u32::MAX - number as u32), &pair.left);
+            inner.slot(key_column(number));
+            self.note_lookup_value(key_column(number), &pair.left);
         }
-        let filtered = Rel::Filter {
-            input: Box::new(Rel::Scan(scan.clone())),
-            predicate: condition,
-        };
-        let plan = self.build_exactly(&filtered, layout.columns(), &mut inner)?;
+        // What stands above the scan depends on an outer row, like a correlated subquery.
+        let depth = usize::from(filtered_scan(right).is_none());
+        self.depth += depth;
+        let plan = self.build_exactly(&filtered, layout.columns(), &mut inner);
+        self.depth -= depth;
+        let plan = plan?;
         let outer = inner.columns()[pairs.len()..]
             .iter()
             .map(|column| scope.slot(*column))
@@ -166,10 +146,80 @@ impl Builder<'_> {
         Ok(Some((plan, outer)))
     }
 
+    /// Whether an index finds the right rows of a join by the left ones.
+    pub(super) fn can_look_up(&self, left: &Rel, right: &Rel, on: Option<&Expr>) -> bool {
+        let (left_layout, right_layout) = (Layout::new(left.output_columns()), Layout::new(right.output_columns()));
+        let conjuncts = on.map_or(&[][..], conjuncts_of).iter();
+        let pairs: Vec<Pair> = conjuncts
+            .filter_map(|conjunct| equality(conjunct, &left_layout, &right_layout))
+            .collect();
+        self.looked_up(right, &pairs).is_some()
+    }
+
+    /// The rows of the right side that have the values of the [key columns](key_column), if every scan in it has an index for them.
+    fn looked_up(&self, right: &Rel, pairs: &[Pair]) -> Option<Rel> {
+        if pairs.is_empty() || !can_look_up(right) {
+            return None;
+        }
+        let typed = |kind, ty| Expr {
+            kind,
+            ty,
+            position: None,
+        };
+        let has_key = |(number, pair): (usize, &Pair)| {
+            let key = typed(ExprKind::Column(key_column(number)), pair.left.ty);
+            let args = vec![pair.right.clone(), key];
+            typed(
+                ExprKind::Call {
+                    function: pair.function,
+                    args,
+                },
+                Type::BOOL,
+            )
+        };
+        let mut conjuncts: Vec<Expr> = pairs.iter().enumerate().map(has_key).collect();
+        let filtered = match filtered_scan(right) {
+            Some((scan, own)) => {
+                conjuncts.extend_from_slice(own);
+                Rel::Filter {
+                    input: Box::new(Rel::Scan(scan.clone())),
+                    predicate: conjunction(conjuncts)?,
+                }
+            }
+            None => push(self.estimator, right.clone(), conjuncts),
+        };
+        self.has_index_for_keys(&filtered, pairs.len()).then_some(filtered)
+    }
+
+    fn has_index_for_keys(&self, rel: &Rel, key_count: usize) -> bool {
+        let Some((scan, conjuncts)) = filtered_scan(rel) else {
+            let mut has_index = true;
+            for_each_input(rel, &mut |input| {
+                has_index = has_index && self.has_index_for_keys(input, key_count)
+            });
+            return has_index;
+        };
+        // Children of INHERITS need not have the indexes of their parent.
+        let is_inherited = scan.members.is_some() && !scan.table.is_partitioned();
+        let names_key = |number: &usize| {
+            let columns = conjuncts[*number].columns();
+            (0..key_count).any(|key| columns.contains(&key_column(key)))
+        };
+        let access = self.choose_access(scan, conjuncts, &mut OuterScope::default());
+        !is_inherited && access.is_ok_and(|access| access.conditions().iter().any(names_key))
+    }
+
+    fn left_side(&mut self, left: &Rel, order: Option<&Order>, needed: &Needed, scope: &mut OuterScope) -> Built {
+        match order {
+            Some(order) => self.build_in_order(left, order, needed, scope),
+            None => self.build(left, needed, scope),
+        }
+    }
+
     fn dependent_join(
         &mut self,
         kind: JoinKind,
-        left: &Rel,
+        (left, order): (&Rel, Option<&Order>),
         right: &Rel,
         on: Option<&Expr>,
         mut below: Needed,
@@ -181,7 +231,7 @@ impl Builder<'_> {
         self.depth -= 1;
         let right_plan = right_plan?;
         below.extend(inner.columns().iter().copied());
-        let left_plan = self.build(left, &below, scope)?;
+        let left_plan = self.left_side(left, order, &below, scope)?;
         let both = left_plan.layout().concat(right_plan.layout());
         let is_existence = matches!(kind, JoinKind::Semi | JoinKind::Anti);
         let layout = if is_existence {
@@ -217,6 +267,11 @@ impl Builder<'_> {
             layout,
         }))
     }
+}
+
+/// The column that has the value of a left key in a look-up. Its id is from the end of the range: no statement has so many.
+fn key_column(number: usize) -> ColumnId {
+    ColumnId(u32::MAX - number as u32)
 }
 
 /// A conjunct as an equality between the sides.

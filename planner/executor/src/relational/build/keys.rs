@@ -4,13 +4,16 @@ use ahash::AHashMap;
 
 use crate::bind::Purpose;
 use crate::bind::same::{same, same_value};
-use crate::bound::{ColumnId, Expr, ExprKind, Scan};
+use crate::bound::visit::for_each_child_mut;
+use crate::bound::{ColumnId, Comparison, Expr, ExprKind, Scan};
 use crate::catalog::{Index, IndexSource};
 use crate::eval::SessionView;
+use crate::optimizer::comparisons::{column_of, key_comparison};
+use crate::optimizer::estimator::Estimator;
 use crate::optimizer::fold::{split_conjuncts, substitute};
 use crate::routine::inline_expr;
-use crate::stored;
-use crate::types::oid;
+use crate::types::{self, oid};
+use crate::{Type, functions, stored};
 
 /// An index as a scan sees it.
 pub(super) struct IndexView<'s> {
@@ -63,14 +66,7 @@ impl<'s> IndexView<'s> {
 
     /// Position of a column of the scan, looking through casts that do not change the value.
     fn column(&self, expr: &Expr) -> Option<u16> {
-        let column: ColumnId = match &expr.kind {
-            ExprKind::Column(column) => *column,
-            ExprKind::ConvertIo(base) if expr.ty.oid == oid::TEXT && base.ty.oid == oid::VARCHAR => match &base.kind {
-                ExprKind::Column(column) => *column,
-                _ => return None,
-            },
-            _ => return None,
-        };
+        let column = column_of(expr)?;
         let columns = self.scan.columns.iter();
         columns
             .clone()
@@ -78,16 +74,14 @@ impl<'s> IndexView<'s> {
             .map(|(_, position)| *position)
     }
 
-    /// Whether a partial index has every row that conditions leave.
-    pub(super) fn covers(&self, conjuncts: &[Expr]) -> bool {
-        let implied = |condition: &Expr| conjuncts.iter().any(|conjunct| implies(conjunct, condition));
-        self.predicate.iter().all(implied)
-    }
-
-    /// How many conditions are the index's own predicate.
-    pub(super) fn implied(&self, conjuncts: &[Expr]) -> usize {
-        let is_own = |conjunct: &&Expr| self.predicate.iter().any(|condition| same(conjunct, condition));
-        conjuncts.iter().filter(is_own).count()
+    /// If the index has every row that conditions leave, the positions of those that imply its predicate.
+    pub(super) fn covers(&self, conjuncts: &[Expr], estimator: &Estimator<'_>) -> Option<Vec<usize>> {
+        let implying = |condition: &Expr| {
+            let by_value = |conjunct: &Expr| implies_by_value(conjunct, condition, estimator);
+            let by_form = conjuncts.iter().position(|conjunct| implies(conjunct, condition));
+            by_form.or_else(|| conjuncts.iter().position(by_value))
+        };
+        self.predicate.iter().map(implying).collect()
     }
 
     /// Whether the key at a position is never NULL.
@@ -127,7 +121,7 @@ fn bound(text: &str, scan: &Scan, session: &dyn SessionView) -> Option<Expr> {
         } else {
             let unknown = Expr {
                 kind: ExprKind::Column(ColumnId(u32::MAX - 1_000)),
-                ty: crate::Type::UNKNOWN,
+                ty: Type::UNKNOWN,
                 position: None,
             };
             columns.insert(*id, unknown);
@@ -154,5 +148,70 @@ fn implies(conjunct: &Expr, condition: &Expr) -> bool {
             operator.strict && same_value(left, value)
         }
         _ => false,
+    }
+}
+
+/// As [`implies`], for a comparison with a constant or a parameter: `state = $1` implies `state <> 'done'` if `$1 <> 'done'`.
+fn implies_by_value(conjunct: &Expr, condition: &Expr, estimator: &Estimator<'_>) -> bool {
+    let Some((operand, comparison, value)) = compared(conjunct) else {
+        return false;
+    };
+    let bound = compared(condition).filter(|(own, _, limit)| same_value(own, operand) && limit.ty.oid == value.ty.oid);
+    let is_below = |comparison| matches!(comparison, Comparison::Less | Comparison::LessOrEqual);
+    let is_above = |comparison: Comparison| is_below(comparison.commuted());
+    let holds_for_value = || {
+        let mut condition = condition.clone();
+        replace(&mut condition, operand, value);
+        operand.ty.oid == value.ty.oid && estimator.assume(&condition)
+    };
+    let is_equal_to = |limit: &Expr| {
+        let equality = functions::equality(value.ty.oid).map(|function| Expr {
+            kind: ExprKind::Call {
+                function,
+                args: vec![value.clone(), limit.clone()],
+            },
+            ty: Type::BOOL,
+            position: None,
+        });
+        equality.is_some_and(|equality| estimator.assume(&equality))
+    };
+    match bound {
+        Some((_, own, limit)) if own == comparison && is_equal_to(limit) => true,
+        Some((_, own, _)) if (is_below(own) && is_below(comparison)) || (is_above(own) && is_above(comparison)) => {
+            holds_for_value()
+        }
+        Some(_) => comparison == Comparison::Equal && holds_for_value(),
+        None => comparison == Comparison::Equal && is_identified_by_equality(operand.ty) && holds_for_value(),
+    }
+}
+
+/// A condition as `operand op value`, where only the value is free of columns.
+fn compared(condition: &Expr) -> Option<(&Expr, Comparison, &Expr)> {
+    let ExprKind::Call { function, args } = &condition.kind else {
+        return None;
+    };
+    let ([left, right], Some(comparison)) = (args.as_slice(), key_comparison(function)) else {
+        return None;
+    };
+    match (left.columns().is_empty(), right.columns().is_empty()) {
+        (false, true) => Some((left, comparison, right)),
+        (true, false) => Some((right, comparison.commuted(), left)),
+        _ => None,
+    }
+}
+
+/// Whether no function can tell equal values of a type apart, as one can 1.0 and 1.00.
+fn is_identified_by_equality(ty: Type) -> bool {
+    let is_listed = matches!(
+        ty.oid,
+        oid::BOOL | oid::INT2 | oid::INT4 | oid::INT8 | oid::TEXT | oid::DATE | oid::UUID
+    );
+    is_listed || types::user::is_enum(ty.oid)
+}
+
+fn replace(expr: &mut Expr, operand: &Expr, value: &Expr) {
+    match same_value(expr, operand) {
+        true => *expr = value.clone(),
+        false => for_each_child_mut(expr, &mut |child| replace(child, operand, value)),
     }
 }

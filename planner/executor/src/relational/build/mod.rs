@@ -3,12 +3,17 @@
 mod access;
 mod aggregate;
 mod append;
+mod conditions;
 pub mod describe;
 pub(crate) mod expressions;
+mod hoist;
+mod index_use;
 mod join;
 mod keys;
 mod nullable;
+mod ordered;
 mod scan;
+mod sort;
 mod window;
 
 use std::sync::Arc;
@@ -17,9 +22,10 @@ use ahash::AHashSet;
 
 use storage::Datum;
 
-use crate::bound::{ColumnId, Cte, Expr, ExprKind, FunctionCall, OutputColumn, Rel, RowLock, SetKind, SortKey};
+use crate::bound::{ColumnId, Cte, Expr, ExprKind, FunctionCall, OutputColumn, Rel, RowLock, SetKind};
 use crate::eval::{Layout, OuterScope, Program, SessionView};
-use crate::explain::node::Measure;
+use crate::explain::node::{Measure, address};
+use crate::optimizer::estimator::Estimator;
 use crate::optimizer::fold::split_conjuncts;
 use crate::optimizer::inline::reads_outer_cte;
 use crate::relational::adaptive::AdaptivePlan;
@@ -29,14 +35,12 @@ use crate::relational::evaluator::{SubPlans, next_plan_number};
 use crate::relational::operators::cte::{CteDefinition, CteScanPlan, WithPlan};
 use crate::relational::operators::distinct::DistinctPlan;
 use crate::relational::operators::filter::FilterPlan;
-use crate::relational::operators::limit::LimitPlan;
 use crate::relational::operators::lock_rows::{LockProgram, LockRowsPlan, RowProgram};
 use crate::relational::operators::modify::ModifyPlan;
 use crate::relational::operators::project::ProjectPlan;
 use crate::relational::operators::project_set::{ProjectSetPlan, SetCall};
 use crate::relational::operators::recursive::RecursivePlan;
 use crate::relational::operators::set_operation::SetOperationPlan;
-use crate::relational::operators::sort::SortPlan;
 use crate::relational::operators::spool::SpoolPlan;
 use crate::relational::operators::values::ValuesPlan;
 use crate::relational::plan::Plan;
@@ -54,6 +58,9 @@ pub(crate) type Built = SqlResult<Arc<dyn Plan>>;
 pub(crate) struct Builder<'a> {
     /// The session, for text in the catalog that has to be read (values of columns added later).
     pub(crate) session: &'a dyn SessionView,
+    estimator: &'a Estimator<'a>,
+    /// The address of a sort below a LIMIT and row locks, and how many of its rows are wanted.
+    limited_sort: Option<(usize, f64)>,
     /// How many correlated subqueries are around: parts of them that do not depend on outer columns are kept.
     depth: usize,
     /// Types of the statement's columns, for the columnar engine.
@@ -65,9 +72,11 @@ pub(crate) struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    pub(crate) fn new(session: &'a dyn SessionView) -> Self {
+    pub(crate) fn new(estimator: &'a Estimator<'a>) -> Self {
         Self {
-            session,
+            session: estimator.session,
+            estimator,
+            limited_sort: None,
             depth: 0,
             types: Arc::default(),
             recorder: None,
@@ -76,13 +85,11 @@ impl<'a> Builder<'a> {
     }
 
     /// A builder for a whole query, whose large parts may run on the columnar engine.
-    pub(crate) fn for_query(session: &'a dyn SessionView, reads: &Arc<QueryReads>) -> Self {
+    pub(crate) fn for_query(estimator: &'a Estimator<'a>, reads: &Arc<QueryReads>) -> Self {
         Self {
-            session,
-            depth: 0,
             types: Arc::new(expressions::column_types(&reads.rel)),
-            recorder: None,
             reads: Some(reads.clone()),
+            ..Self::new(estimator)
         }
     }
 
@@ -136,13 +143,7 @@ impl<'a> Builder<'a> {
             Rel::Filter { input, predicate } => self.filter(input, predicate, needed, scope),
             Rel::Project { input, columns } => self.project(input, columns, needed, scope),
             Rel::ProjectSet { input, calls } => self.project_set(input, calls, needed, scope),
-            Rel::Join {
-                kind,
-                left,
-                right,
-                on,
-                lateral,
-            } => self.join(*kind, left, right, on.as_ref(), *lateral, needed, scope),
+            Rel::Join { .. } => self.join(rel, None, needed, scope),
             Rel::Aggregate {
                 input,
                 groups,
@@ -151,7 +152,11 @@ impl<'a> Builder<'a> {
                 groupings,
             } => self.aggregate(input, groups, sets, aggregates, groupings, scope),
             Rel::Window { input, calls } => self.window(input, calls, needed, scope),
-            Rel::Sort { input, keys } => self.sort(input, keys, None, needed, scope),
+            Rel::Sort { input, keys } => {
+                let limited = self.limited_sort.take_if(|(sort, _)| *sort == address(rel));
+                let wanted = limited.map_or(f64::INFINITY, |(_, wanted)| wanted);
+                self.sort(input, keys, (None, wanted), needed, scope)
+            }
             Rel::Limit {
                 input,
                 limit,
@@ -277,6 +282,9 @@ impl<'a> Builder<'a> {
                 layout,
             }));
         }
+        if let Some(plan) = self.hashed_scan(input, &conjuncts, needed, scope)? {
+            return Ok(plan);
+        }
         match input {
             Rel::Scan(scan) => {
                 let uses = scope.uses();
@@ -293,8 +301,12 @@ impl<'a> Builder<'a> {
         let mut needed = needed.clone();
         needed.extend(predicate.columns());
         let input = self.build(input, &needed, scope)?;
+        self.filter_over(input, &conjuncts, scope)
+    }
+
+    fn filter_over(&mut self, input: Arc<dyn Plan>, conjuncts: &[Expr], scope: &mut OuterScope) -> Built {
         let mut expressions = self.expressions(input.layout(), scope);
-        let conditions = expressions.programs(&conjuncts)?;
+        let conditions = expressions.programs(conjuncts)?;
         let subplans = expressions.finish();
         Ok(Arc::new(FilterPlan {
             input,
@@ -364,100 +376,6 @@ impl<'a> Builder<'a> {
             subplans,
             ordinality: false,
             layout,
-        }))
-    }
-
-    fn sort(
-        &mut self,
-        input: &Rel,
-        keys: &[SortKey],
-        top: Option<(&Expr, Option<&Expr>)>,
-        needed: &Needed,
-        scope: &mut OuterScope,
-    ) -> Built {
-        if let Some(plan) = self.ordered(input, keys, top.is_some(), needed, scope)? {
-            return plan;
-        }
-        let mut needed = needed.clone();
-        keys.iter().for_each(|key| needed.extend(key.expr.columns()));
-        let is_repeatable = Self::is_repeatable(input) && !keys.iter().any(|key| key.expr.is_volatile());
-        let input = self.build(input, &needed, scope)?;
-        let mut expressions = self.expressions(input.layout(), scope);
-        let keys = expressions.sort_keys(keys)?;
-        let top = match top {
-            Some((limit, offset)) => Some((
-                expressions.program(limit)?,
-                offset.map(|offset| expressions.program(offset)).transpose()?,
-            )),
-            None => None,
-        };
-        let subplans = expressions.finish();
-        let measure = self.measure();
-        let plan = SortPlan {
-            input,
-            keys,
-            top,
-            subplans,
-            measure: measure.clone(),
-        };
-        Ok(self.adaptive(Arc::new(plan), is_repeatable, measure))
-    }
-
-    fn limit(
-        &mut self,
-        input: &Rel,
-        limit: Option<&Expr>,
-        offset: Option<&Expr>,
-        with_ties: bool,
-        needed: &Needed,
-        scope: &mut OuterScope,
-    ) -> Built {
-        let keys = sort_keys_below(input).filter(|_| with_ties).unwrap_or(&[]);
-        let mut needed = needed.clone();
-        keys.iter().for_each(|key| needed.extend(key.expr.columns()));
-        let top = limit.filter(|limit| !with_ties && !limit.is_volatile() && !limit.has_subquery());
-        let top = top.filter(|_| offset.is_none_or(|offset| !offset.is_volatile() && !offset.has_subquery()));
-        let whole = input;
-        let plan = match (input, top) {
-            (Rel::Sort { input, keys }, Some(limit)) => {
-                let sorted = self.sort(input, keys, Some((limit, offset)), &needed, scope)?;
-                self.describe(whole, sorted)
-            }
-            (Rel::Project { input, columns }, Some(limit)) if matches!(**input, Rel::Sort { .. }) => {
-                let below = &**input;
-                let Rel::Sort { input, keys } = below else {
-                    return Err(internal("a sort was just seen"));
-                };
-                let sorted = self.sort(
-                    input,
-                    keys,
-                    Some((limit, offset)),
-                    &project_needs(columns, &needed),
-                    scope,
-                )?;
-                let sorted = self.describe(below, sorted);
-                let projected = self.project_over(sorted, columns, &needed, scope)?;
-                self.describe(whole, projected)
-            }
-            _ => self.build(input, &needed, scope)?,
-        };
-        let mut expressions = self.expressions(plan.layout(), scope);
-        let ties = match with_ties {
-            true => Some(expressions.sort_keys(keys)?.into_iter().map(|key| key.value).collect()),
-            false => None,
-        };
-        let empty = Layout::default();
-        let subplans = expressions.pause();
-        let mut counts = self.expressions_after(&empty, scope, subplans);
-        let limit = limit.map(|limit| counts.program(limit)).transpose()?;
-        let offset = offset.map(|offset| counts.program(offset)).transpose()?;
-        let subplans = counts.finish();
-        Ok(Arc::new(LimitPlan {
-            input: plan,
-            limit,
-            offset,
-            ties,
-            subplans,
         }))
     }
 
@@ -612,17 +530,6 @@ fn is_modifying(rel: &Rel) -> bool {
     match rel {
         Rel::With { body, .. } => is_modifying(body),
         rel => matches!(rel, Rel::Modify(_)),
-    }
-}
-
-fn sort_keys_below(rel: &Rel) -> Option<&[SortKey]> {
-    match rel {
-        Rel::Sort { keys, .. } => Some(keys),
-        Rel::Project { input, .. }
-        | Rel::ProjectSet { input, .. }
-        | Rel::Distinct { input, .. }
-        | Rel::LockRows { input, .. } => sort_keys_below(input),
-        _ => None,
     }
 }
 

@@ -4,13 +4,17 @@ use std::sync::Arc;
 
 use storage::Datum;
 
+use super::join::equality;
 use super::{Builder, Built, Needed};
-use crate::bound::{Expr, Scan};
+use crate::bound::{Expr, Rel, Scan};
 use crate::catalog::Relation;
 use crate::eval::{Layout, OuterScope, Program};
 use crate::relational::access::Access;
+use crate::relational::evaluator::next_plan_number;
+use crate::relational::operators::hashed_scan::HashedScanPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::system_scan::SystemScanPlan;
+use crate::relational::plan::Plan;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Where a scan's columns are in the extended stored row (see [`ScanPlan`]).
@@ -58,6 +62,20 @@ fn wanted(width: usize, slots: &[usize], filter: &[Program]) -> Arc<[u16]> {
 
 impl Builder<'_> {
     pub(super) fn scan(&mut self, scan: &Scan, conjuncts: &[Expr], needed: &Needed, scope: &mut OuterScope) -> Built {
+        match self.hoist(scan, conjuncts) {
+            Some(hoisted) => self.hoisted_scan(scan, &hoisted, needed, scope),
+            None => self.scan_as_written(scan, conjuncts, needed, scope),
+        }
+    }
+
+    /// A scan whose subqueries stay in its conditions.
+    pub(super) fn scan_as_written(
+        &mut self,
+        scan: &Scan,
+        conjuncts: &[Expr],
+        needed: &Needed,
+        scope: &mut OuterScope,
+    ) -> Built {
         if let Some(members) = &scan.members {
             return self.append(scan, members, conjuncts, needed, scope);
         }
@@ -123,6 +141,74 @@ impl Builder<'_> {
             filter,
             subplans,
         }))
+    }
+
+    /// A scan of a correlated subquery that is hashed by its equalities with the outer row, if no index has them.
+    pub(super) fn hashed_scan(
+        &mut self,
+        input: &Rel,
+        conjuncts: &[Expr],
+        needed: &Needed,
+        scope: &mut OuterScope,
+    ) -> SqlResult<Option<Arc<dyn Plan>>> {
+        let (Rel::Scan(scan) | Rel::SystemScan(scan), 1..) = (input, self.depth) else {
+            return Ok(None);
+        };
+        let is_plain = |conjunct: &Expr| !conjunct.has_subquery() && !conjunct.is_volatile();
+        if scan.members.is_some() || scan.row_key.is_some() || !conjuncts.iter().all(is_plain) {
+            return Ok(None);
+        }
+        let own = Layout::new(input.output_columns());
+        let named: Needed = conjuncts.iter().flat_map(Expr::columns).collect();
+        let outer = Layout::new(named.into_iter().filter(|column| !own.contains(*column)));
+        let is_local = |conjunct: &Expr| conjunct.columns().iter().all(|column| own.contains(*column));
+        let (mut pairs, mut local, mut rest) = (Vec::new(), Vec::new(), Vec::new());
+        for conjunct in conjuncts {
+            match equality(conjunct, &outer, &own) {
+                // It would be tested on rows that the subquery never asks for.
+                _ if conjunct.may_raise() => rest.push(conjunct.clone()),
+                Some(pair) => pairs.push(pair),
+                None if is_local(conjunct) => local.push(conjunct.clone()),
+                None => rest.push(conjunct.clone()),
+            }
+        }
+        let access = self.choose_access(scan, conjuncts, &mut OuterScope::default())?;
+        if pairs.is_empty() || access.conditions().iter().any(|number| !is_local(&conjuncts[*number])) {
+            return Ok(None);
+        }
+        let mut needed = needed.clone();
+        needed.extend(
+            pairs
+                .iter()
+                .map(|pair| &pair.right)
+                .chain(&rest)
+                .flat_map(Expr::columns),
+        );
+        let mut scan_with = |conjuncts: &[Expr]| match input {
+            Rel::Scan(_) => self.scan_as_written(scan, conjuncts, &needed, scope),
+            _ => self.system_scan(scan, conjuncts, &needed, scope),
+        };
+        let (scan, all) = (scan_with(conjuncts)?, scan_with(&local)?);
+        let mut expressions = self.expressions(all.layout(), scope);
+        let keys = pairs
+            .iter()
+            .map(|pair| expressions.key(&pair.right))
+            .collect::<SqlResult<_>>()?;
+        let values = pairs
+            .iter()
+            .map(|pair| expressions.key(&pair.left))
+            .collect::<SqlResult<_>>()?;
+        let conditions = expressions.programs(&rest)?;
+        let subplans = expressions.finish();
+        Ok(Some(Arc::new(HashedScanPlan {
+            scan,
+            all,
+            keys,
+            values,
+            conditions,
+            subplans,
+            number: next_plan_number(),
+        })))
     }
 
     /// What rows that are shorter than the table hold in the columns they lack.

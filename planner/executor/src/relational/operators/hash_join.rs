@@ -1,7 +1,7 @@
 //! Joins with equalities: the right side is hashed by them.
 //!
-//! When the left side turns out to be small and the right side can be found by an index, the right rows are looked up
-//! instead of read: nobody has to know beforehand how many rows there are.
+//! If an index can find the right rows, they are looked up for one batch of left rows after the other. Only when the left
+//! side has turned out too large for that is the right side read, so a wrong estimate costs at most twice the better way.
 //!
 //! If the right side does not fit into memory, both sides are spilled by the hash of their keys, and each pair of partitions is
 //! joined like the inputs (a Grace hash join). Rows that all have one key cannot be divided, and must fit the node's budget.
@@ -17,15 +17,18 @@ use crate::SqlResult;
 use crate::bound::JoinKind;
 use crate::eval::order::KeyValues;
 use crate::eval::{Layout, Program};
-use crate::relational::batch::{BATCH_ROWS, Batch};
+use crate::relational::batch::{BATCH_BYTES, BATCH_ROWS, Batch};
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::memory::{Allowance, Reservation};
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
 use crate::relational::spill::{Partitions, Run};
 
-/// Most left rows for which the right rows are looked up one key at a time.
-const LOOKUP_ROWS_MAX: usize = 256;
+/// A demand for at most so many rows comes from a LIMIT, and no more left rows are read than it asks for.
+const FEW_ROWS: usize = 256;
+
+/// Left rows that are read ahead at most, to see whether they are too many for look-ups.
+const READ_AHEAD_ROWS_MAX: usize = 8192;
 
 /// What a right row costs in the table beside its values.
 const ENTRY_BYTES: usize = size_of::<(KeyValues, SmallVec<[u32; 2]>)>();
@@ -49,6 +52,8 @@ pub struct HashJoinPlan {
     pub subplans: SubPlans,
     /// Reads the right rows for one value of each left key, given as the frame.
     pub lookup: Option<Arc<dyn Plan>>,
+    /// Left rows up to which the right ones are looked up. With [`usize::MAX`] the output has the order of the left side.
+    pub lookup_rows_max: usize,
     /// Outer values that the lookup takes beside the keys: slots of this plan's frame.
     pub lookup_outer: Vec<usize>,
     /// Output.
@@ -69,6 +74,8 @@ impl Plan for HashJoinPlan {
             evaluator,
             table: None,
             early: Vec::new().into_iter(),
+            looked_up: 0,
+            has_more_lookups: false,
             batch: Batch::default(),
             left_at: 0,
             match_at: 0,
@@ -104,6 +111,10 @@ struct HashJoin {
     table: Option<Table>,
     /// Left batches read while it was decided how the right side is read.
     early: std::vec::IntoIter<Batch>,
+    /// Left rows whose partners were looked up.
+    looked_up: usize,
+    /// The table serves the early batches only, and more left rows may follow.
+    has_more_lookups: bool,
     batch: Batch,
     left_at: usize,
     match_at: usize,
@@ -147,15 +158,19 @@ async fn key_of(evaluator: &mut Evaluator, programs: &[Program], row: &[Datum]) 
 #[async_trait]
 impl Operator for HashJoin {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
-        if self.table.is_none() {
-            self.table = Some(self.build(rows_max).await?);
-        }
         loop {
+            if self.table.is_none() {
+                self.table = Some(self.build(rows_max).await?);
+            }
             if let Some(batch) = self.probe(rows_max).await? {
                 return Ok(Some(batch));
             }
             self.table = Some(Table::default());
             self.reservation.release();
+            if std::mem::take(&mut self.has_more_lookups) {
+                (self.table, self.unmatched_at) = (None, None);
+                continue;
+            }
             let Some(partition) = self.waiting.pop() else {
                 return Ok(None);
             };
@@ -186,6 +201,7 @@ impl HashJoin {
                 }
                 let batch = match self.early.next() {
                     Some(batch) => Some(batch),
+                    None if self.has_more_lookups => None,
                     None => self.left.next(rows_max).await?,
                 };
                 match batch {
@@ -266,26 +282,16 @@ impl HashJoin {
     async fn build(&mut self, rows_max: usize) -> SqlResult<Table> {
         let plan = self.plan.clone();
         if plan.lookup.is_some() && !matches!(plan.kind, JoinKind::Right | JoinKind::Full) {
-            let mut early = Vec::new();
-            let mut count = 0;
-            let mut ended = false;
-            while count <= LOOKUP_ROWS_MAX {
-                match self.left.next(rows_max.min(LOOKUP_ROWS_MAX + 1)).await? {
-                    Some(batch) => {
-                        count += batch.len();
-                        early.push(batch);
-                    }
-                    None => {
-                        ended = true;
-                        break;
-                    }
-                }
-                // A small demand means that few rows are wanted: those read are looked up, the rest is not touched.
-                if rows_max <= LOOKUP_ROWS_MAX && count >= rows_max {
-                    break;
-                }
-            }
-            let table = if ended { self.look_up(&early).await? } else { None };
+            let allowed = plan.lookup_rows_max - self.looked_up;
+            let (early, has_ended) = self.read_ahead(rows_max, allowed).await?;
+            let count: usize = early.iter().map(Batch::len).sum();
+            let table = if count <= allowed {
+                self.look_up(&early).await?
+            } else {
+                None
+            };
+            self.looked_up += count;
+            self.has_more_lookups = table.is_some() && !has_ended;
             self.early = early.into_iter();
             if let Some(table) = table {
                 return Ok(table);
@@ -296,6 +302,32 @@ impl HashJoin {
             .clone()
             .open(&self.evaluator.runtime, &self.evaluator.frame)?;
         self.load(right, Some(0)).await
+    }
+
+    /// The next left rows, and whether they are the last: as many as are wanted, or one more than is `allowed` for look-ups.
+    async fn read_ahead(&mut self, rows_max: usize, allowed: usize) -> SqlResult<(Vec<Batch>, bool)> {
+        let is_limited = rows_max <= FEW_ROWS || self.plan.lookup_rows_max == usize::MAX;
+        let wanted = if is_limited {
+            1
+        } else {
+            allowed.min(READ_AHEAD_ROWS_MAX) + 1
+        };
+        let (mut early, mut count, mut bytes) = (Vec::new(), 0, 0);
+        while count < wanted && bytes < BATCH_BYTES {
+            let asked = if is_limited {
+                rows_max
+            } else {
+                rows_max.min(wanted - count)
+            };
+            let Some(batch) = self.left.next(asked).await? else {
+                self.left = Box::new(Ended);
+                return Ok((early, true));
+            };
+            count += batch.len();
+            bytes += batch.values().iter().map(Datum::estimated_size).sum::<usize>();
+            early.push(batch);
+        }
+        Ok((early, false))
     }
 
     /// Hashes right rows. If they do not fit and have a depth, both sides are spilled and the table is empty.
@@ -416,7 +448,10 @@ impl HashJoin {
             let mut operator = lookup.clone().open(&runtime, &self.evaluator.frame.with_outer(outer))?;
             while let Some(batch) = operator.next(BATCH_ROWS).await? {
                 self.add(&mut table, batch).await?;
-                if !self.reservation.fits(Allowance::Hash) {
+                if plan.lookup_rows_max == usize::MAX {
+                    // Spilling would lose the order.
+                    self.reservation.require()?;
+                } else if !self.reservation.fits(Allowance::Hash) {
                     self.reservation.release();
                     return Ok(None);
                 }

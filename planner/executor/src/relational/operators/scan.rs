@@ -1,20 +1,22 @@
 //! Scan of a stored table: by range of its key, by single keys, or through an index; filters before it copies.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures::StreamExt;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
 use storage::{Datum, Row};
 use txn::transaction::{EntryStream, RowStream};
-use txn::{IndexId, Key, KeyRange, LockWait, Selection, TableId};
+use txn::{IndexId, Key, KeyRange, LockWait, Selection, TableId, TxnError};
 
 use crate::SqlResult;
 use crate::bound::{ColumnId, RelationRef};
 use crate::counters::RelationEvent;
 use crate::eval::{Layout, Program};
 use crate::explain::node::Measure;
+use crate::optimizer::estimate::{FETCH_COST, rows_of_table};
 use crate::relational::access::{Access, Target};
 use crate::relational::adaptive::take_begun;
 use crate::relational::batch::{BATCH_BYTES, Batch};
@@ -128,8 +130,8 @@ struct Entries {
     early: VecDeque<Vec<Key>>,
 }
 
-/// Entries beyond which an index is left for the table: fetching so many rows one by one is slower than reading all.
-const ENTRIES_MAX: usize = 4096;
+/// Entries that are fetched one by one, however small the table is thought to be.
+const ENTRIES_MIN: usize = 4096;
 /// Rows wanted up to which nobody counts the entries: few will be read.
 const FEW_ROWS: usize = 256;
 
@@ -176,7 +178,7 @@ const KEYS_PER_FETCH: usize = 256;
 impl ScanOperator {
     async fn fetch(&mut self, rows_max: usize) -> SqlResult<Option<Vec<(Key, Row)>>> {
         if self.unread.len() > 0 {
-            return self.read_keys().await.map(Some);
+            return self.read_keys(rows_max).await.map(Some);
         }
         if let State::Closed = self.state {
             self.state = self.start().await?;
@@ -225,13 +227,14 @@ impl ScanOperator {
             keys = locks.lock_rows(keys).await?;
         }
         self.unread = keys.into_iter();
-        self.read_keys().await.map(Some)
+        self.read_keys(rows_max).await.map(Some)
     }
 
-    /// Reads the rows of unread keys, until they fill the bytes of a batch.
-    async fn read_keys(&mut self) -> SqlResult<Vec<(Key, Row)>> {
-        let (mut rows, mut bytes) = (Vec::with_capacity(self.unread.len()), 0);
+    /// Reads the rows of unread keys, until there are as many as are wanted, or they fill the bytes of a batch.
+    async fn read_keys(&mut self, rows_max: usize) -> SqlResult<Vec<(Key, Row)>> {
+        let (mut rows, mut bytes) = (Vec::with_capacity(self.unread.len().min(rows_max)), 0);
         while bytes < BATCH_BYTES
+            && rows.len() < rows_max
             && let Some(key) = self.unread.next()
         {
             if let Some(row) = self.evaluator.runtime.source.get(self.plan.table.id, &key).await? {
@@ -243,7 +246,7 @@ impl ScanOperator {
     }
 
     async fn start(&mut self) -> SqlResult<State> {
-        let plan = &self.plan;
+        let plan = &self.plan.clone();
         if let (Some(replaced), Some(row_key)) = (&self.evaluator.frame.replaced, plan.row_key)
             && let Some(replaced) = replaced.iter().find(|replaced| replaced.row_key == row_key)
         {
@@ -255,7 +258,7 @@ impl ScanOperator {
         }
         let runtime = self.evaluator.runtime.clone();
         plan.count_scan(&*runtime.session);
-        let targets = plan
+        let mut targets = plan
             .access
             .targets(&plan.table, &runtime.eval_context(&self.evaluator.frame))?;
         if runtime.source.has_additions(plan.table.id) {
@@ -266,9 +269,16 @@ impl ScanOperator {
             locks.lock_predicate(plan, &targets).await?;
             self.locks = Some(locks);
         }
+        if let Target::Union(arms) = targets {
+            targets = self.union_keys(arms).await?.map_or_else(Target::all, Target::Keys);
+            if let Some(locks) = &self.locks {
+                locks.lock_predicate(plan, &targets).await?;
+            }
+        }
         let is_locked = self.locks.is_some();
         Ok(match targets {
             Target::Nothing => State::Done,
+            Target::Union(_) => unreachable!("it was just replaced by its keys"),
             Target::Ranges(ranges) => {
                 let is_candidates = is_locked && ranges.iter().all(is_bounded);
                 let mut rest = ranges.into_iter();
@@ -310,6 +320,55 @@ impl ScanOperator {
         })
     }
 
+    /// The keys that any of some targets names, in order; `None` if reading the table is faster than fetching them.
+    async fn union_keys(&mut self, targets: Vec<Target>) -> SqlResult<Option<Vec<Key>>> {
+        let (runtime, table) = (&self.evaluator.runtime, self.plan.table.id);
+        let only_keys = Selection {
+            columns: Some([].into()),
+            conditions: None,
+        };
+        let mut found = BTreeSet::new();
+        for target in targets {
+            let batches: Vec<BoxStream<'_, Result<Vec<Key>, TxnError>>> = match target {
+                Target::Nothing | Target::Union(_) => unreachable!("an arm has rows, and is no union"),
+                Target::Keys(keys) => vec![futures::stream::iter([Ok(keys)]).boxed()],
+                Target::Ranges(ranges) => {
+                    let rows = ranges
+                        .into_iter()
+                        .map(|range| runtime.source.scan(table, &only_keys, range, false));
+                    rows.map(|rows| {
+                        rows.map_ok(|rows| rows.into_iter().map(|(key, _)| key).collect())
+                            .boxed()
+                    })
+                    .collect()
+                }
+                Target::IndexRanges { index, global, ranges } => {
+                    let entries = ranges
+                        .into_iter()
+                        .map(|range| runtime.source.scan_index(table, index, global, range, false));
+                    entries
+                        .map(|entries| {
+                            entries
+                                .map_ok(|entries| entries.into_iter().map(|(_, key)| key).collect())
+                                .boxed()
+                        })
+                        .collect()
+                }
+            };
+            for mut batches in batches {
+                while let Some(keys) = batches.next().await.transpose()? {
+                    found.extend(keys);
+                    if found.len() > self.plan.entries_max() {
+                        runtime.session.count(table, RelationEvent::Scan);
+                        return Ok(None);
+                    }
+                }
+                runtime.breathe().await?;
+            }
+        }
+        Ok(Some(found.into_iter().collect()))
+    }
+
     /// Where many rows are wanted, looks how many an index names before they are fetched; too many, and the table is read.
     async fn count_entries(&mut self, rows_max: usize) -> SqlResult<()> {
         let State::Entries(entries) = &mut self.state else {
@@ -324,7 +383,7 @@ impl ScanOperator {
         while let Some(keys) = entries.next(&*source, &self.plan).await? {
             count += keys.len();
             early.push_back(keys);
-            if count > ENTRIES_MAX {
+            if count > self.plan.entries_max() {
                 let session = &self.evaluator.runtime.session;
                 session.count(self.plan.table.id, RelationEvent::Scan);
                 self.selection = self.wanted();
@@ -380,13 +439,23 @@ impl Entries {
 }
 
 impl ScanPlan {
-    /// Counts one scan of the table, or of the index that it is read by.
+    /// Counts one scan of the table, or of each index that it is read by.
     pub fn count_scan(&self, session: &dyn ExecutionSession) {
-        let relation = match &self.access {
-            Access::Full => self.table.id,
-            Access::Index(access) => access.index,
-        };
-        session.count(relation, RelationEvent::Scan);
+        match &self.access {
+            Access::Full => session.count(self.table.id, RelationEvent::Scan),
+            Access::Index(access) => session.count(access.index, RelationEvent::Scan),
+            Access::Union { .. } => {
+                for index in self.access.indexes() {
+                    session.count(index, RelationEvent::Scan);
+                }
+            }
+        }
+    }
+
+    /// Entries beyond which an index is left for the table: fetching so many rows one by one is slower than reading all. Their
+    /// keys are held in memory.
+    fn entries_max(&self) -> usize {
+        ((rows_of_table(&self.table) / FETCH_COST) as usize).clamp(ENTRIES_MIN, 64 * ENTRIES_MIN)
     }
 
     /// The stored row in full width, with its key and the table's oid behind.

@@ -17,6 +17,9 @@ use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
 use crate::relational::spill::{Sorted, Sorter};
 
+/// Rows that are asked of a presorted input at once, at least.
+const PRESORTED_ROWS_MIN: usize = 16;
+
 /// A compiled sort key.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct KeyProgram {
@@ -77,6 +80,8 @@ pub struct SortPlan {
     pub keys: Vec<KeyProgram>,
     /// LIMIT and OFFSET of the limit right above: no more rows than their sum are kept.
     pub top: Option<(Program, Option<Program>)>,
+    /// How many leading keys the input is already ordered by. With `top`, it is read only as far as those rows can come from.
+    pub presorted: usize,
     /// Subqueries of all of these.
     pub subplans: SubPlans,
     /// Told how much is held, if EXPLAIN asks.
@@ -147,11 +152,27 @@ impl SortOperator {
             return Ok(None);
         }
         let mut sorter = Sorter::new(&self.evaluator.runtime, keep);
-        while let Some(batch) = input.next(BATCH_ROWS).await? {
+        let enough = keep.filter(|_| plan.presorted > 0);
+        let asked = enough.map_or(BATCH_ROWS, |enough| {
+            enough.saturating_add(1).clamp(PRESORTED_ROWS_MIN, BATCH_ROWS)
+        });
+        // The presorted keys of the last row that is needed in any case.
+        let (mut count, mut last) = (0, None::<Vec<Datum>>);
+        'input: while let Some(batch) = input.next(asked).await? {
             for row in batch.rows() {
                 let mut keyed = Vec::with_capacity(plan.keys.len() + row.len());
                 for key in &plan.keys {
                     keyed.push(self.evaluator.eval(&key.value, row).await?);
+                }
+                if last
+                    .as_ref()
+                    .is_some_and(|last| compare_keys(last, &keyed, &plan.keys).is_ne())
+                {
+                    break 'input;
+                }
+                count += 1;
+                if enough == Some(count) {
+                    last = Some(keyed[..plan.presorted].to_vec());
                 }
                 keyed.extend_from_slice(row);
                 sorter.push(keyed, &plan.keys).await?;

@@ -115,7 +115,7 @@ fn subquery(g: &mut Generator) {
     let (outer, inner) = (format!("{} a", outer.name), format!("{} b", inner.name));
     let correlated = format!("FROM {inner} WHERE {right} {} {left}{filter}", g.pick(&["=", "=", "<"]));
     let plain = format!("SELECT {right} FROM {inner} WHERE b.id < {}{filter}", g.slot(&ID));
-    let text = match g.index(7) {
+    let text = match g.index(9) {
         0 => format!("SELECT a.id FROM {outer} WHERE {not}EXISTS (SELECT {correlated})"),
         1 => format!("SELECT a.id FROM {outer} WHERE {left} {not}IN ({plain})"),
         2 => format!(
@@ -128,6 +128,15 @@ fn subquery(g: &mut Generator) {
         ),
         4 => format!("SELECT a.id, ARRAY(SELECT b.id {correlated} ORDER BY 1 LIMIT 3) FROM {outer}"),
         5 => format!("SELECT {not}EXISTS (SELECT {correlated}), count(*) FROM {outer} GROUP BY 1"),
+        6 => format!(
+            "SELECT a.id FROM {outer} WHERE a.id {} (SELECT min(b.id) FROM {inner} WHERE b.id > {})",
+            g.pick(&["=", "=", "<", ">="]),
+            g.slot(&ID)
+        ),
+        7 => format!(
+            "SELECT a.id FROM {outer} WHERE a.id IN (SELECT b.id FROM {inner} WHERE {})",
+            g.by_id(&b)
+        ),
         _ => {
             let materialized = g.maybe(50, || "MATERIALIZED ".into());
             let with = format!("WITH w AS {materialized}(SELECT {right} AS x FROM {inner})");
