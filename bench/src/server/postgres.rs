@@ -117,6 +117,7 @@ fn run(account: Account, directory: &Path, port: u16, shim: Option<&Shim>) -> Re
         .arg("-D")
         .arg(directory)
         .args(["-h", "127.0.0.1", "-k", "", "-p", &port.to_string()])
+        .args(["-c", "shared_buffers=1GB"])
         .stdout(Stdio::null())
         .stderr(std::fs::File::create(directory.with_extension("log"))?);
     slow_down(&mut command, shim);

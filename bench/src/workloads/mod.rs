@@ -6,6 +6,7 @@ mod documents;
 mod locks;
 mod pgbench_tables;
 mod scan;
+mod shop;
 mod tpch;
 
 use std::path::PathBuf;
@@ -155,11 +156,12 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 10] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 11] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
         ("scan", scan::run),
+        ("shop", shop::run),
         ("tpch", tpch::run),
         ("locks", locks::run),
         ("cluster", cluster::run),

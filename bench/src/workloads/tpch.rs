@@ -90,7 +90,7 @@ fn fill(server: &Server) -> Result<()> {
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
     let pair = Pair::start(plan, None)?;
     pair.both().into_iter().try_for_each(fill)?;
-    pair.postgres.sql("VACUUM ANALYZE")?;
+    pair.sql("VACUUM ANALYZE")?;
     for (name, query) in QUERIES {
         let answers = pair.both().map(|server| server.sql(query));
         let [postgres, cambium] = answers;
