@@ -99,7 +99,12 @@ const IDIOMS: &[Idiom] = &[
         "B: MERGE INTO t USING (SELECT 1 AS id) v ON t.id = v.id WHEN MATCHED THEN UPDATE SET b = 1", "B: COMMIT"] },
     Idiom { name: "DO NOTHING on a row that was updated since", level: REPEATABLE, as_postgres: PLAIN, steps: &[
         "B: TABLE item", "A: SET a = 1", "A: COMMIT", "B: INSERT INTO t (id) VALUES (1) ON CONFLICT DO NOTHING", "B: COMMIT"] },
-    Idiom { name: "the same by a unique column", level: REPEATABLE, as_postgres: PLAIN, steps: &[
+    Idiom { name: "DO NOTHING beside a reference", level: REPEATABLE, as_postgres: &GRANULARITIES, steps: &[
+        "A: SELECT id FROM t WHERE id = 1 FOR SHARE", "B: INSERT INTO t (id) VALUES (1) ON CONFLICT DO NOTHING", "B: COMMIT",
+        "A: COMMIT"] },
+    Idiom { name: "DO NOTHING behind an update", level: REPEATABLE, as_postgres: PLAIN, steps: &[
+        "B: TABLE item", "A: SET a = 1", "B: INSERT INTO t (id) VALUES (1) ON CONFLICT DO NOTHING", "A: COMMIT", "B: COMMIT"] },
+    Idiom { name: "DO NOTHING by a unique column on a row that was updated since", level: REPEATABLE, as_postgres: PLAIN, steps: &[
         "B: TABLE item", "A: SET a = 1", "A: COMMIT",
         "B: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT DO NOTHING", "B: COMMIT"] },
     Idiom { name: "an upsert leaves the key alone", level: REPEATABLE, as_postgres: &GRANULARITIES, steps: &[

@@ -297,8 +297,7 @@ impl<'a> Runner<'a> {
         };
         // Otherwise the conflict is found under the lock of a new row, which also excludes those who only refer to the old one.
         let looks_first = match self.context.transaction.isolation() {
-            Isolation::ReadCommitted => on_conflict.is_some(),
-            Isolation::RepeatableRead => place.conflict.is_some(),
+            Isolation::ReadCommitted | Isolation::RepeatableRead => on_conflict.is_some(),
             Isolation::Serializable => false,
         };
         if looks_first

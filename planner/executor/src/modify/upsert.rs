@@ -27,14 +27,19 @@ impl Runner<'_> {
             return self.update_conflicting(place, key, excluded.clone(), returning).await;
         }
         // A row that was deleted meanwhile is in nobody's way, whatever the snapshot shows.
-        let (part, mode) = match is_update {
-            true => (RowPart::Data, Mode::Exclusive),
-            false => (RowPart::Identity, Mode::Shared),
+        let (part, mode) = match (is_update, transaction.isolation()) {
+            (true, _) => (RowPart::Data, Mode::Exclusive),
+            (false, Isolation::ReadCommitted) => (RowPart::Identity, Mode::Shared),
+            // An open update decides whether the snapshot still shows the row.
+            (false, Isolation::RepeatableRead | Isolation::Serializable) => (RowPart::Row, Mode::Shared),
         };
         let (table, mark) = (self.program.table.id, transaction.savepoint());
         self.writer.lock(vec![row_lock(table, key, part, mode)]).await?;
         let is_there = transaction.exists(table, key).await?;
         let is_updated = is_there && is_update;
+        if is_there && !is_update {
+            self.check_visible(key).await?;
+        }
         if !is_updated {
             transaction.rollback_to(mark).await?;
         }
