@@ -31,11 +31,13 @@ pub enum Rule {
     PathLocks,
     /// ON CONFLICT DO NOTHING skips a row without regard to updates that leave its key alone.
     SkippedConflict,
+    /// ON CONFLICT DO NOTHING waits for a row that is locked for an update and not changed.
+    LockedConflict,
     /// PostgreSQL checks a parameter against a domain when it is bound, even if the statement does not store it.
     UnusedParameter,
     /// Before it waits for a row, PostgreSQL computes new values from the old version, and fails on those.
     OldVersion,
-    /// After a column is widened, PostgreSQL's indexes and checks keep the casts that its old type needed, and overflow.
+    /// PostgreSQL's indexes and checks keep the casts that a column's old type needed. They overflow, or miss ON CONFLICT.
     KeptCast,
     /// Under REPEATABLE READ a foreign key is checked against the newest state.
     NewestForeignKey,
@@ -64,11 +66,13 @@ pub struct Situation {
     pub is_stale: bool,
     /// Whether another open transaction has assigned a primary key.
     pub is_key_assigned: bool,
+    /// Whether another open transaction may have locked a row for an update without changing it.
+    pub is_row_only_locked: bool,
     /// Whether its transaction and another open one have both written paths.
     pub shares_paths: bool,
     /// Whether its transaction has taken a key after another has committed a write that may have freed one.
     pub may_reuse_key: bool,
-    /// Whether the reference has an index or a check that casts a column of a changed type to a narrower integer.
+    /// Whether the reference has an index or a check that casts a column of a changed type, in a way that explains its error.
     pub has_kept_cast: bool,
     /// Whether it is an UPDATE, or has one, and a transaction that it waited for was committed.
     pub has_new_version: bool,
@@ -139,7 +143,8 @@ pub fn compare(situation: Situation, subject: &Outcome, reference: &Outcome) -> 
         (None, Some(theirs)) if waits == (true, true) && situation.has_new_version && is_value_error(theirs) => {
             Verdict::Diverged(Rule::OldVersion)
         }
-        (None, Some("22003")) if situation.has_kept_cast => Verdict::Diverged(Rule::KeptCast),
+        (None, Some("22003" | "42P10")) if situation.has_kept_cast => Verdict::Diverged(Rule::KeptCast),
+        (Some(_), Some("42P10")) if situation.has_kept_cast => Verdict::Explained(Rule::KeptCast),
         (None, Some("23503")) | (Some("23503"), None) if is_stale_snapshot => Verdict::Diverged(Rule::NewestForeignKey),
         (ours, theirs) => {
             let (ours, theirs) = (ours.unwrap_or("success"), theirs.unwrap_or("success"));
@@ -155,6 +160,9 @@ fn compare_waits(situation: Situation, subject: &Outcome, reference: &Outcome) -
         (true, false) if situation.is_key_assigned => Verdict::Explained(Rule::KeyAssigned),
         (true, false) if situation.shares_paths && situation.effect.is_read() => {
             Verdict::Explained(Rule::IncrementRead)
+        }
+        (true, false) if situation.skips_conflicts && situation.is_row_only_locked => {
+            Verdict::Explained(Rule::LockedConflict)
         }
         (true, false) => Verdict::Differs("a needless wait".into()),
         (false, true) if situation.effect == Effect::PathWrite => Verdict::Explained(Rule::PathLocks),
@@ -229,6 +237,7 @@ mod tests {
             is_self_comparison: false,
             is_stale: false,
             is_key_assigned: false,
+            is_row_only_locked: false,
             shares_paths: false,
             may_reuse_key: false,
             has_kept_cast: false,

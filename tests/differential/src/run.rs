@@ -271,9 +271,13 @@ impl<'n> Run<'n> {
         let replies = (first, self.reference.start(session, statement)?);
         let (commits_before, replacements_before) = (self.commits, self.replacements);
         let (subject, reference) = self.await_replies(session, statement, replies)?;
-        let overflows_alone = (subject.reply.code(), reference.reply.code()) == (None, Some("22003"));
+        let has_kept_cast = match (subject.reply.code(), reference.reply.code()) {
+            (None, Some("22003")) => self.has_kept_cast("integer")?,
+            (ours, Some("42P10")) if ours != Some("42P10") => self.has_kept_cast("")?,
+            _ => false,
+        };
         let situation = Situation {
-            has_kept_cast: overflows_alone && self.has_kept_cast()?,
+            has_kept_cast,
             is_stale: self.situation(session, statement.effect).is_stale,
             has_new_version: self.commits > commits_before && request.text.contains("UPDATE "),
             may_meet_replacement: self.replacements > replacements_before,
@@ -318,8 +322,8 @@ impl<'n> Run<'n> {
         Ok(subject.reply.error.is_none())
     }
 
-    /// Whether an index or a check of the reference narrows a column whose type this history has changed.
-    fn has_kept_cast(&mut self) -> Result<bool> {
+    /// Whether an index or a check of the reference casts a column whose type this history has changed. An empty `to` is any type.
+    fn has_kept_cast(&mut self, to: &str) -> Result<bool> {
         let definitions = "SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indexprs IS NOT NULL OR indpred IS NOT NULL \
                            UNION ALL SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c'";
         let definitions = self.reference.connection(SESSIONS)?.execute(definitions)?.rows;
@@ -328,7 +332,7 @@ impl<'n> Run<'n> {
             before.rsplit(' ').next()
         });
         Ok(retyped.any(|column| {
-            let cast = format!("({column})::integer");
+            let cast = format!("({column})::{to}");
             definitions.iter().flatten().flatten().any(|text| text.contains(&cast))
         }))
     }
@@ -341,6 +345,7 @@ impl<'n> Run<'n> {
         Situation {
             effect,
             is_key_assigned: others.assigns_key,
+            is_row_only_locked: others.may_only_lock,
             shares_paths: others.has_paths && block.is_some_and(|block| block.writes.has_paths),
             may_reuse_key: block.is_some_and(|block| block.may_reuse_key),
             isolation: block.map(|block| block.isolation),

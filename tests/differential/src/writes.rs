@@ -9,6 +9,8 @@ pub struct Writes {
     pub has_rows: bool,
     pub has_paths: bool,
     pub assigns_key: bool,
+    /// Whether a row may have been locked for an update and left as it was.
+    pub may_only_lock: bool,
     pub may_free_key: bool,
     pub may_take_key: bool,
     /// How many rows may have freed or taken a key.
@@ -18,10 +20,18 @@ pub struct Writes {
 impl Writes {
     /// What one statement has written.
     pub fn of(effect: Effect, request: &Request, reply: &Reply) -> Writes {
-        if !matches!(effect, Effect::Write | Effect::PathWrite) || reply.tag.ends_with(" 0") {
-            return Writes::default();
-        }
         let has = |words: &str| request.text.contains(words);
+        let is_conditional_upsert = request
+            .text
+            .split_once("DO UPDATE")
+            .is_some_and(|(_, rest)| rest.contains(" WHERE "));
+        let may_only_lock = has("FOR UPDATE") || has("FOR NO KEY UPDATE") || is_conditional_upsert;
+        if !matches!(effect, Effect::Write | Effect::PathWrite) || reply.tag.ends_with(" 0") {
+            return Writes {
+                may_only_lock,
+                ..Writes::default()
+            };
+        }
         let assigns_key = has("SET id = ") || has(", id = ");
         let kinds = [assigns_key, has("DELETE"), has("INSERT")].map(u64::from);
         let rows = reply.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
@@ -30,6 +40,7 @@ impl Writes {
             has_rows: true,
             has_paths: effect == Effect::PathWrite,
             assigns_key,
+            may_only_lock,
             may_free_key: assigns_key || has("DELETE"),
             may_take_key: assigns_key || has("INSERT"),
         }
@@ -41,6 +52,7 @@ impl Writes {
             has_rows: self.has_rows || other.has_rows,
             has_paths: self.has_paths || other.has_paths,
             assigns_key: self.assigns_key || other.assigns_key,
+            may_only_lock: self.may_only_lock || other.may_only_lock,
             may_free_key: self.may_free_key || other.may_free_key,
             may_take_key: self.may_take_key || other.may_take_key,
             key_changes: self.key_changes + other.key_changes,
