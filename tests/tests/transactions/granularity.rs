@@ -109,6 +109,16 @@ const IDIOMS: &[Idiom] = &[
         "B: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT DO NOTHING", "B: COMMIT"] },
     Idiom { name: "an upsert leaves the key alone", level: REPEATABLE, as_postgres: &GRANULARITIES, steps: &[
         "A: UPSERT", "B: SELECT id FROM t WHERE id = 1 FOR KEY SHARE NOWAIT", "A: COMMIT", "B: COMMIT"] },
+    Idiom { name: "an upsert by a unique column beside a reference to it", level: COMMITTED, as_postgres: &GRANULARITIES, steps: &[
+        "A: ALTER TABLE item ADD FOREIGN KEY (owner) REFERENCES t (code)", "A: COMMIT", "A: BEGIN",
+        "A: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT (code) DO UPDATE SET a = 5", "B: INSERT INTO item VALUES (1)",
+        "A: COMMIT", "A: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT (code) DO UPDATE SET a = 6",
+        "A: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT DO NOTHING", "B: COMMIT"] },
+    Idiom { name: "an upsert behind a change of its unique column", level: COMMITTED, as_postgres: &GRANULARITIES, steps: &[
+        "A: SET code = 7", "B: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT (code) DO UPDATE SET doc['n'] = '5'",
+        "A: COMMIT", "B: COMMIT"] },
+    Idiom { name: "DO NOTHING behind a change of its unique column", level: COMMITTED, as_postgres: &GRANULARITIES, steps: &[
+        "A: SET code = 7", "B: INSERT INTO t (id, code) VALUES (9, 1) ON CONFLICT DO NOTHING", "A: COMMIT", "B: COMMIT"] },
     Idiom { name: "an upsert behind a delete", level: REPEATABLE, as_postgres: &GRANULARITIES, steps: &[
         "B: TABLE item", "A: DELETE FROM t WHERE id = 1", "B: UPSERT", "A: COMMIT", "B: COMMIT"] },
     Idiom { name: "an upsert behind an upsert", level: REPEATABLE, as_postgres: &GRANULARITIES, steps: &[

@@ -15,6 +15,7 @@ use super::parts;
 use super::plan::{ChangePlace, InsertPlace, InsertSource, KindPlan, ModifyPlan};
 use super::program::TableProgram;
 use super::target::LockedTarget;
+use super::upsert::Standing;
 use super::violation;
 use super::writer::{Arbiters, Inserted, StatementWrites, Writer};
 use crate::Executor;
@@ -301,8 +302,8 @@ impl<'a> Runner<'a> {
             Isolation::Serializable => false,
         };
         if looks_first
-            && let Some(key) = self.writer.find_standing(&program, &row, arbiters).await?
-            && self.meet(&place, &key, &row, &mut insert.returning).await?
+            && let Some(standing) = self.find_standing(&program, &row, arbiters).await?
+            && self.meet(&place, &standing, &row, &mut insert.returning).await?
         {
             return Ok(());
         }
@@ -325,7 +326,10 @@ impl<'a> Runner<'a> {
             }
             Inserted::Conflict { key } => {
                 let returning = &mut insert.returning;
-                if !self.update_conflicting(&place, &key, row, returning).await? {
+                if !self
+                    .update_conflicting(&place, &Standing::locked(key), row, returning)
+                    .await?
+                {
                     return Err(SqlError::new(
                         SqlState::SERIALIZATION_FAILURE,
                         "could not serialize access due to concurrent delete",

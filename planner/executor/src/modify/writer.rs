@@ -15,7 +15,6 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use storage::key::{KeyOrder, encode_columns};
-use storage::path::Parts;
 use storage::{Action, Datum, Path, PathOp, Row};
 use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowPart, RowWrite};
 
@@ -232,30 +231,6 @@ impl<'a> Writer<'a> {
             return Ok(Bytes::from(encode_columns([&Datum::Int8(id)], &[KeyOrder::default()])?));
         }
         primary_key(program, row)
-    }
-
-    /// The key of a new row, if another row seems to have it, which an arbiter would find. Nothing is locked yet: others may
-    /// refer to that row, and what is done with it need not wait for them, as a new row would.
-    ///
-    /// # Errors
-    /// What reading reports.
-    pub(super) async fn find_standing(
-        &self,
-        program: &TableProgram,
-        row: &[Datum],
-        arbiters: Arbiters<'_>,
-    ) -> SqlResult<Option<Key>> {
-        let transaction = &self.context.transaction;
-        let primary = program.table.primary_key().filter(|primary| arbiters.contains(primary));
-        if primary.is_none() || program.primary_key.is_empty() {
-            return Ok(None);
-        }
-        let (table, key) = (program.table.id, primary_key(program, row)?);
-        if self.written(table, &key).is_some() {
-            return Ok(None);
-        }
-        let found = transaction.look_newest(table, &key, Some(&Parts::new())).await?;
-        Ok(found.map(|_| key))
     }
 
     /// Writes a new row unless a unique value of it is taken by another row. `arbiters` are the unique indexes whose
@@ -633,7 +608,7 @@ impl<'a> Writer<'a> {
     }
 
     /// The row that has a unique value in the newest state, this statement's writes included (its lock is held).
-    async fn holder(&mut self, table: u32, index: &Index, entry: &Entry) -> SqlResult<Option<Key>> {
+    pub(super) async fn holder(&mut self, table: u32, index: &Index, entry: &Entry) -> SqlResult<Option<Key>> {
         let known = self.writes.lock().values.get(&(index.id, entry.value.clone())).cloned();
         if let Some(known) = known {
             return Ok(known);
@@ -713,7 +688,7 @@ pub enum Arbiters<'a> {
 }
 
 impl Arbiters<'_> {
-    fn contains(self, index: &Index) -> bool {
+    pub(super) fn contains(self, index: &Index) -> bool {
         match self {
             Arbiters::None => false,
             Arbiters::All => true,
