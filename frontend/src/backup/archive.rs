@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 
+use super::files::check_present;
 use super::manifest::{Manifest, Number};
 use super::store::Store;
 
@@ -24,6 +25,8 @@ pub(super) struct Archive {
     /// The folders of backups, and of attempts that are running or were interrupted.
     folders: Vec<(Number, String)>,
     manifests: BTreeMap<Number, Arc<Manifest>>,
+    /// The backups whose files were seen since the location was listed.
+    present: BTreeSet<Number>,
 }
 
 impl Archive {
@@ -33,6 +36,7 @@ impl Archive {
             numbers: BTreeSet::new(),
             folders: Vec::new(),
             manifests: BTreeMap::new(),
+            present: BTreeSet::new(),
         };
         archive.refresh()?;
         Ok(archive)
@@ -44,6 +48,7 @@ impl Archive {
         let published: BTreeSet<Number> = names.iter().filter_map(|name| Number::of_manifest(name)).collect();
         (self.manifests).retain(|number, manifest| published.contains(number) && names.contains(&manifest.folder));
         self.numbers.clone_from(&published);
+        self.present.clear();
         let folders = names
             .into_iter()
             .filter_map(|name| Some((Number::of_folder(&name)?, name)));
@@ -82,7 +87,7 @@ impl Archive {
         Ok(manifest)
     }
 
-    /// The backups that are needed to restore one, ending with itself.
+    /// The backups that are needed to restore one, ending with itself. Their files are there and have their sizes.
     pub(super) fn chain(&mut self, number: Number) -> Result<Chain> {
         let mut chain = vec![self.manifest(number)?];
         while let Some(wanted) = chain.last().and_then(|child| child.parent.clone()) {
@@ -95,6 +100,12 @@ impl Archive {
             chain.push(parent);
         }
         chain.reverse();
+        for backup in &chain {
+            if !self.present.contains(&backup.number) {
+                check_present(&self.store, backup)?;
+                self.present.insert(backup.number);
+            }
+        }
         Ok(chain)
     }
 

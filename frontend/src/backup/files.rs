@@ -77,17 +77,32 @@ pub(super) fn read_checked(store: &Store, folder: &str, entry: &FileEntry) -> Re
     let name = format!("{folder}/{}", entry.name);
     let shown = store.show(&name);
     let bytes = store.read(&name, entry.size)?;
-    let bytes = bytes.with_context(|| format!("{shown}: the file is missing"))?;
-    ensure!(
-        bytes.len() as u64 == entry.size,
-        "{shown}: the file is damaged: it should have {} bytes",
-        entry.size
-    );
+    check_size(&shown, entry, bytes.as_ref().map(|bytes| bytes.len() as u64))?;
+    let bytes = bytes.unwrap_or_default();
     ensure!(
         checksum(&bytes) == entry.sha256,
         "{shown}: the file is damaged: its checksum does not match"
     );
     Ok(bytes)
+}
+
+/// Checks that all files of a backup are there and have their size, without reading them.
+pub(super) fn check_present(store: &Store, backup: &Manifest) -> Result<()> {
+    let sizes = store.sizes(&backup.folder)?;
+    backup.catalog.iter().chain(&backup.data).try_for_each(|entry| {
+        let shown = store.show(&format!("{}/{}", backup.folder, entry.name));
+        check_size(&shown, entry, sizes.get(&entry.name).copied())
+    })
+}
+
+fn check_size(shown: &str, entry: &FileEntry, size: Option<u64>) -> Result<()> {
+    let size = size.with_context(|| format!("{shown}: the file is missing"))?;
+    ensure!(
+        size == entry.size,
+        "{shown}: the file is damaged: it should have {} bytes",
+        entry.size
+    );
+    Ok(())
 }
 
 fn unpack(store: &Store, folder: &str, entry: &FileEntry) -> Result<Bytes> {

@@ -11,7 +11,7 @@ use super::manifest::Number;
 use super::time::Time;
 use super::{files, progress};
 
-/// Prints the backups and the times that they cover. Reads manifests only.
+/// Prints the backups and the times that they cover. Reads manifests and the sizes of files only.
 pub(super) fn list(archive: &mut Archive) -> Result<()> {
     let mut out = std::io::stdout();
     let mut faults = BTreeSet::new();

@@ -27,7 +27,7 @@ pub struct Backup {
     /// Stores only what has changed since the newest backup there; without one, takes a full backup.
     #[arg(long)]
     incremental: bool,
-    /// Keeps running, and takes an incremental backup so often. Every moment between two of them can be restored.
+    /// Keeps running after the first backup, and takes an incremental one so often. Every moment between two of them can be restored.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     every: Option<u32>,
     /// Without S3 credentials in the environment, asks the EC2 instance metadata service for them.

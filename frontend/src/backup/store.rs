@@ -2,6 +2,7 @@
 //!
 //! `object_store`'s local backend neither syncs nor sets modes, so directories are handled here.
 
+use std::collections::HashMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -72,6 +73,15 @@ impl Store {
         names.with_context(|| format!("cannot list {}", self.show(folder)))
     }
 
+    /// The size of each file in a folder, by name.
+    pub(super) fn sizes(&self, folder: &str) -> Result<HashMap<String, u64>> {
+        let sizes = match &self.backend {
+            Backend::Directory(root) => directory_sizes(&root.join(folder)).map_err(anyhow::Error::from),
+            Backend::Bucket(bucket) => bucket.sizes(folder),
+        };
+        sizes.with_context(|| format!("cannot list {}", self.show(folder)))
+    }
+
     /// Reads a file if it exists. Of one that is larger than `size_max`, just enough is returned to show that.
     pub(super) fn read(&self, name: &str, size_max: u64) -> Result<Option<Bytes>> {
         let limit = size_max.saturating_add(1);
@@ -140,6 +150,16 @@ impl Bucket {
         Ok(names.map(str::to_owned).collect())
     }
 
+    fn sizes(&self, folder: &str) -> Result<HashMap<String, u64>> {
+        let listed = self
+            .runtime
+            .block_on(self.client.list_with_delimiter(Some(&self.path(folder))))?;
+        let files = listed.objects.iter();
+        Ok(files
+            .filter_map(|file| Some((file.location.filename()?.to_owned(), file.size)))
+            .collect())
+    }
+
     async fn read(&self, name: &str, limit: u64) -> Result<Option<Bytes>> {
         let path = self.path(name);
         match self.client.get(&path).await {
@@ -165,6 +185,15 @@ fn list_directory(path: &Path) -> io::Result<Vec<String>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(error),
     }
+}
+
+/// A link whose file is gone counts as missing.
+fn directory_sizes(path: &Path) -> io::Result<HashMap<String, u64>> {
+    let size = |name: String| match path.join(&name).metadata() {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        found => Some(found.map(|found| (name, found.len()))),
+    };
+    list_directory(path)?.into_iter().filter_map(size).collect()
 }
 
 fn read_file(path: &Path, limit: u64) -> io::Result<Option<Bytes>> {

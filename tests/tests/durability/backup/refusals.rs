@@ -51,6 +51,8 @@ async fn a_flipped_truncated_missing_or_swapped_file_is_refused_by_name() -> Res
                 ensure!(!data.exists(), "a failed restore has left its directory");
             }
             refused(location.inspect("verify"), &name)?;
+            refused(location.inspect("list"), &name)?;
+            refused(location.backup(cluster.http_port(1), &["--incremental"]), &name)?;
             fs::write(path, intact)?;
         }
     }
