@@ -8,7 +8,7 @@ use crate::wire::{FIRST_USER_OID, Reply};
 pub enum Rule {
     /// The subject raises 0A000. The reference does not run the statement.
     Unsupported,
-    /// Both fail on the data, with different errors: the order of rows and of checks is not promised.
+    /// Both fail on the data, or on ON CONFLICT, with different errors: the order of rows and of checks is not promised.
     FirstError,
     /// Both fail, and the subject names the missing privilege: it checks that before constants and a stale result type.
     PrivilegeFirst,
@@ -124,6 +124,7 @@ pub fn compare(situation: Situation, subject: &Outcome, reference: &Outcome) -> 
         (Some(ours), Some(theirs)) if is_data_error(ours) && is_data_error(theirs) => {
             Verdict::Explained(Rule::FirstError)
         }
+        (Some("42P10"), Some("42703")) if situation.has_branches => Verdict::Explained(Rule::FirstError),
         (Some("42501"), Some(theirs)) if theirs.starts_with("22") || reference.reply.is_stale_plan() => {
             Verdict::Explained(Rule::PrivilegeFirst)
         }

@@ -118,7 +118,11 @@ impl Generator {
             (Kind::Text, 4) if has(Kind::Json) => format!("({} #>> {}::text[])", of(Kind::Json), self.slot(&PATH)),
             (Kind::Text, 5) if zoned => format!("to_char({}, 'DD HH24')", of(Kind::Timestamptz)),
             (Kind::Text, _) => format!("{}({})", self.pick(&["lower", "lower", "btrim", "reverse"]), of(kind)),
-            (Kind::Bool, _) => format!("({})", self.test(scope)),
+            (Kind::Bool, _) => match self.test(scope) {
+                // PostgreSQL 15.18 takes `NULL = ANY ('{}')` for NULL when it turns an outer join into an inner one.
+                test if test.contains("= ANY (") => format!("coalesce({test}, NULL)"),
+                test => format!("({test})"),
+            },
             (Kind::Date, 0..=3) if zoned => format!("{}::date", wrapped(of(Kind::Timestamptz))),
             (Kind::Date, _) => format!("({} {sign} {})", of(kind), self.slot(&SMALL)),
             (Kind::Timestamp, 0..=2) if has(Kind::Timestamptz) => {
