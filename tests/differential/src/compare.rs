@@ -144,6 +144,9 @@ pub fn compare(situation: Situation, subject: &Outcome, reference: &Outcome) -> 
         (None, Some(theirs)) if waits == (true, true) && situation.has_new_version && is_value_error(theirs) => {
             Verdict::Diverged(Rule::OldVersion)
         }
+        (Some(ours), None) if waits == (true, true) && situation.may_meet_replacement && is_value_error(ours) => {
+            Verdict::Diverged(Rule::ReplacedRow)
+        }
         (None, Some("22003" | "42P10")) if situation.has_kept_cast => Verdict::Diverged(Rule::KeptCast),
         (Some(_), Some("42P10")) if situation.has_kept_cast => Verdict::Explained(Rule::KeptCast),
         (None, Some("23503")) | (Some("23503"), None) if is_stale_snapshot => Verdict::Diverged(Rule::NewestForeignKey),
