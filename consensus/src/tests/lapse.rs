@@ -16,12 +16,16 @@ async fn led_by_the_first() -> (Cluster, u64) {
     let term = serving(cluster.group(1)).await.term;
     for id in [2, 3] {
         cluster.open(id, Members::Unknown).await;
-        cluster.group(id).raft.runtime_config().elect(false);
         cluster.group(1).add_learner(id).await.unwrap();
     }
     // A busy machine may lose the lease even here.
     while cluster.group(1).change_voters(BTreeSet::from([1, 2, 3])).await.is_err() {
         tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    // Not earlier: a new replica allows itself elections when it has caught up.
+    for id in [2, 3] {
+        cluster.caught_up(id, 1).await;
+        cluster.group(id).raft.runtime_config().elect(false);
     }
     until(|| cluster.group(1).is_lease_open() && !cluster.group(1).is_alone()).await;
     (cluster, term)
