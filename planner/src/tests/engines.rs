@@ -261,6 +261,10 @@ async fn filtered_and_distinct_aggregates_agree() {
 #[tokio::test]
 async fn sorts_agree() {
     let (scope, big) = fixture();
+    // Under a LIMIT, an index on the first key leads to an incremental sort, which only the row engine has.
+    let mut unindexed = relation(300, "big", &COLUMNS);
+    unindexed.indexes.retain(|index| index.primary);
+    let unindexed = Arc::new(unindexed);
     for (key, ty) in [
         (2, Type::INT4),
         (5, Type::FLOAT8),
@@ -281,19 +285,23 @@ async fn sorts_agree() {
                     nulls_first: false,
                 },
             ];
-            let sort = Rel::Sort {
-                input: Box::new(scan(&big, 1)),
-                keys,
+            let sort = |table| Rel::Sort {
+                input: Box::new(scan(table, 1)),
+                keys: keys.clone(),
             };
-            compare(&scope, &sort, &[1, key], true).await;
-            let count = Some(literal(Datum::Int8(7), Type::INT8));
-            let limited = Rel::Limit {
-                input: Box::new(sort),
-                limit: count,
+            let sorted = compare(&scope, &sort(&big), &[1, key], true).await;
+            let limited = |table| Rel::Limit {
+                input: Box::new(sort(table)),
+                limit: Some(literal(Datum::Int8(7), Type::INT8)),
                 offset: None,
                 with_ties: false,
             };
-            assert_eq!(compare(&scope, &limited, &[1, key], true).await.len(), 7);
+            assert_eq!(
+                compare(&scope, &limited(&unindexed), &[1, key], true).await,
+                sorted[..7]
+            );
+            let indexed = rows(&scope, &limited(&big), &[ColumnId(1), ColumnId(key)]).await;
+            assert_eq!(indexed.unwrap(), sorted[..7]);
         }
     }
 }

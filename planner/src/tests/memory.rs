@@ -71,29 +71,35 @@ fn is_within(key: &Key, range: &KeyRange) -> bool {
 
 #[async_trait]
 impl RowSource for MemorySource {
-    fn scan(&self, table: TableId, _: &Selection, range: KeyRange, _: bool) -> RowStream {
+    fn scan(&self, table: TableId, _: &Selection, range: KeyRange, reverse: bool) -> RowStream {
         let tables = self.tables.lock();
-        let rows: Vec<(Key, Row)> = tables
+        let mut rows: Vec<(Key, Row)> = tables
             .get(&table)
             .into_iter()
             .flatten()
             .filter(|(key, _)| is_within(key, &range))
             .map(|(key, row)| (key.clone(), row.clone()))
             .collect();
+        if reverse {
+            rows.reverse();
+        }
         self.rows_read.fetch_add(rows.len(), Ordering::Relaxed);
         let batches: Vec<_> = rows.chunks(1024).map(|rows| Ok(rows.to_vec())).collect();
         stream::iter(batches).boxed()
     }
 
-    fn scan_index(&self, _: TableId, index: IndexId, _: bool, range: KeyRange, _: bool) -> EntryStream {
+    fn scan_index(&self, _: TableId, index: IndexId, _: bool, range: KeyRange, reverse: bool) -> EntryStream {
         let entries = self.entries.lock();
-        let found: Vec<(Key, Key)> = entries
+        let mut found: Vec<(Key, Key)> = entries
             .get(&index)
             .into_iter()
             .flatten()
             .filter(|(value, _)| is_within(value, &range))
             .cloned()
             .collect();
+        if reverse {
+            found.reverse();
+        }
         stream::iter([Ok(found)]).boxed()
     }
 
