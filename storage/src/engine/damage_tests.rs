@@ -230,6 +230,57 @@ fn unsynced_batches_may_be_torn_in_any_way() {
     }
 }
 
+/// Sets the type of the record that begins at `at`.
+fn retype(path: &Path, at: usize, record_type: u8) {
+    let mut bytes = fs::read(path).unwrap();
+    assert_eq!(bytes[at + 6], 1, "a whole record begins here");
+    bytes[at + 6] = record_type;
+    fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn a_record_that_claims_to_be_of_a_recycled_log_is_a_bad_record() {
+    let (directory, engine) = open();
+    let end = || size(&newest(directory.path(), Kind::Wal));
+    log(&engine, 0..3);
+    let synced = end();
+    log(&engine, 3..5);
+    engine.sync_log().unwrap();
+    log(&engine, 5..7);
+    let unsynced = end();
+    log(&engine, 7..10);
+    let directory = crash(&engine);
+    for record_type in [5, 6, 7, 8, 11, 131] {
+        let torn = copy(directory.path());
+        retype(&newest(torn.path(), Kind::Wal), unsynced, record_type);
+        for _ in 0..2 {
+            assert_eq!(
+                logged(&Engine::open(torn.path(), small()).unwrap()),
+                [0, 1, 2, 3, 4, 5, 6]
+            );
+        }
+    }
+
+    let damaged = copy(directory.path());
+    let wal = newest(damaged.path(), Kind::Wal);
+    retype(&wal, synced, 5);
+    assert_refused(damaged.path(), &wal);
+    let preview = Salvage::verify_data(damaged.path(), u64::MAX);
+    assert!(matches!(preview, Err(EngineError::Damaged { file, .. }) if file == wal));
+    assert_eq!(logged(&salvage(damaged.path()).0), [0, 1, 2]);
+
+    let manifest = newest(directory.path(), Kind::Manifest);
+    let bytes = fs::read(&manifest).unwrap();
+    retype(&manifest, 7 + usize::from(u16::from_le_bytes([bytes[4], bytes[5]])), 5);
+    assert_refused(directory.path(), &manifest);
+    let (_, losses) = salvage(directory.path());
+    assert!(
+        losses.notes[0].starts_with("the manifest is lost"),
+        "{:?}",
+        losses.notes
+    );
+}
+
 #[test]
 fn unsynced_batches_behind_a_gap_are_not_replayed() {
     let (directory, engine) = open();

@@ -47,6 +47,7 @@ mod pressure;
 mod properties;
 mod reader;
 mod reclaim;
+mod record_types;
 mod salvage;
 mod scrub;
 mod sst;

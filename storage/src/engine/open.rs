@@ -12,7 +12,7 @@ use super::files::{self, Kind};
 use super::verify::{Verified, verify};
 use super::watermark::{Mark, Watermark};
 use super::{Db, Engine, EngineError, EngineOptions, Family, LOCAL_FAMILY, LOG_FAMILY};
-use super::{damage, family, numbering, options, reader, stats};
+use super::{damage, family, numbering, options, reader, record_types, stats};
 
 impl Engine {
     /// Opens a data directory, or creates one where there has never been one.
@@ -28,6 +28,7 @@ impl Engine {
             State::New => None,
             State::Initialised { .. } => Some(verify(path, options.verify_bytes_max)?),
         };
+        record_types::patch(&path.join("db"))?;
         if let Some(verified) = verified.as_ref().filter(|verified| verified.has_gap) {
             drop_wals_behind_gap(path, verified)?;
         }

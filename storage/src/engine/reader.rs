@@ -12,7 +12,7 @@ use rocksdb::{BlockBasedOptions, ColumnFamilyDescriptor, DBRecoveryMode, InfoLog
 
 use super::damage::named_file;
 use super::files::{self, Kind, Scratch};
-use super::{Db, EngineError, LOCAL_FAMILY, LOG_FAMILY, numbering};
+use super::{Db, EngineError, LOCAL_FAMILY, LOG_FAMILY, numbering, record_types};
 
 /// The engine keeps its own files open, so a reader takes few.
 const OPEN_FILES_MAX: i32 = 64;
@@ -110,7 +110,7 @@ pub(crate) fn replay_prefix(db_path: &Path, wal_path: &Path, scratch: &Path) -> 
     let scratch = Scratch::create(scratch.to_path_buf())?;
     let mut wals = Kind::Wal.list(wal_path)?;
     for number in &wals {
-        files::link(&Kind::Wal.path(wal_path, *number), &Kind::Wal.path(&scratch.0, *number))?;
+        record_types::link(wal_path, &scratch.0, Kind::Wal, *number)?;
     }
     let mut options = options();
     options.set_wal_dir(&scratch.0);

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::damage::{family_of, named_file};
-use super::files::Scratch;
+use super::files::{Kind, Scratch};
+use super::record_types::Readable;
 use super::verify::is_unreadable;
 use super::worker::{Pause, Worker};
 use super::{Batch, Damage, Durability, Engine, EngineError, reader};
@@ -90,8 +91,9 @@ impl Scrubber {
 
     fn pass(&self, families: std::collections::BTreeSet<String>) -> ControlFlow<()> {
         for family in families {
-            match Scratch::create(self.engine.tmp().join("scrub")) {
-                Ok(empty) => self.family(&family, &empty)?,
+            let empty = Scratch::create(self.engine.tmp().join("scrub"));
+            match empty.and_then(|empty| Ok((Readable::of(self.engine.db.path(), &[Kind::Manifest])?, empty))) {
+                Ok((files, empty)) => self.family(&family, &files, &empty)?,
                 Err(error) => tracing::warn!(%error, family, "the scrub skips a column family"),
             }
         }
@@ -99,7 +101,7 @@ impl Scrubber {
         ControlFlow::Continue(())
     }
 
-    fn family(&self, family: &str, empty: &Scratch) -> ControlFlow<()> {
+    fn family(&self, family: &str, files: &Readable, empty: &Scratch) -> ControlFlow<()> {
         let mut options = reader::options();
         // There are no write-ahead logs to replay there.
         options.set_wal_dir(&empty.0);
@@ -113,7 +115,7 @@ impl Scrubber {
                 began = Instant::now();
                 ControlFlow::Continue(())
             };
-            let opened = reader::open(&options, self.engine.db.path(), &[family]);
+            let opened = reader::open(&options, files.path(), &[family]);
             match opened.and_then(|db| reader::scan(&db, family, &mut position, step)) {
                 Ok(flow) => return flow,
                 // A compaction may have removed a file under the reader. Only damage fails the same way again.

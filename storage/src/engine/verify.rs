@@ -17,6 +17,7 @@ use rocksdb::{DBRecoveryMode, ErrorKind};
 use super::damage::{is_damage, named_file};
 use super::files::{self, Kind, if_found};
 use super::numbering::{self, Found};
+use super::record_types::Readable;
 use super::watermark::{self, Mark};
 use super::{Db, EngineError, LOCAL_FAMILY, LOG_FAMILY, family, reader};
 
@@ -60,6 +61,8 @@ pub(crate) fn verify_data(db_path: &Path, mark: Option<&Mark>, table_bytes_max: 
 /// A database whose logs were replayed in memory.
 struct Replayed {
     db: Db,
+    /// Where `db` finds its files.
+    _files: Readable,
     manifest: PathBuf,
     families: Vec<String>,
     /// The log in which the replay met a bad record.
@@ -74,18 +77,22 @@ fn replay(db_path: &Path, mark: Option<&Mark>) -> Result<Replayed, EngineError> 
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     }
     let stopped_in = reader::watch_replay(&mut options);
-    let families = Db::list_cf(&options, db_path).map_err(|error| refusal(db_path, &manifest, error))?;
-    let db = reader::open(&options, db_path, &families).map_err(|error| {
+    let files = Readable::of(db_path, &[Kind::Manifest, Kind::Wal])?;
+    let families = Db::list_cf(&options, files.path()).map_err(|error| refusal(db_path, &manifest, error))?;
+    let db = reader::open(&options, files.path(), &families).map_err(|error| {
         let names_table = named_file(error.as_ref()).is_some_and(|name| Kind::Table.number(name).is_some());
         match *stopped_in.lock() {
             Some(wal) => refusal(db_path, &Kind::Wal.path(db_path, wal), error),
             None if names_table || !is_unreadable(&error) => refusal(db_path, &manifest, error),
-            None => blame_table(db_path, &families, &error).unwrap_or_else(|| refusal(db_path, &manifest, error)),
+            None => {
+                blame_table(db_path, &files, &families, &error).unwrap_or_else(|| refusal(db_path, &manifest, error))
+            }
         }
     })?;
     let stopped_in = *stopped_in.lock();
     Ok(Replayed {
         db,
+        _files: files,
         manifest,
         families,
         stopped_in,
@@ -126,10 +133,10 @@ fn refusal(db_path: &Path, suspect: &Path, error: rocksdb::Error) -> EngineError
 }
 
 /// RocksDB blames the manifest for some faults in a table file's metadata. This looks for the table files that fail to open.
-fn blame_table(db_path: &Path, families: &[String], error: &rocksdb::Error) -> Option<EngineError> {
+fn blame_table(db_path: &Path, files: &Readable, families: &[String], error: &rocksdb::Error) -> Option<EngineError> {
     let mut options = reader::options();
     options.set_paranoid_checks(false);
-    let db = reader::open(&options, db_path, families).ok()?;
+    let db = reader::open(&options, files.path(), families).ok()?;
     let mut suspects = Vec::new();
     for table in db.live_files().ok()? {
         let mut entries = db.raw_iterator_cf(&db.cf_handle(&table.column_family_name)?);

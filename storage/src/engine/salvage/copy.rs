@@ -15,7 +15,7 @@ use crate::engine::files::{self, At, Kind};
 use crate::engine::verify::check_manifest_content;
 use crate::engine::watermark::Mark;
 use crate::engine::{Batch, Db, Durability, Engine, EngineError, Family, LOCAL_FAMILY, LOG_FAMILY};
-use crate::engine::{family, numbering, reader};
+use crate::engine::{family, numbering, reader, record_types};
 
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -196,7 +196,7 @@ impl Source {
 
 fn link_all(from: &Path, to: &Path, kind: Kind, numbers: &[u64]) -> Result<(), EngineError> {
     fs::create_dir_all(to).at(to)?;
-    (numbers.iter()).try_for_each(|number| files::link(&kind.path(from, *number), &kind.path(to, *number)))
+    (numbers.iter()).try_for_each(|number| record_types::link(from, to, kind, *number))
 }
 
 /// The table files of a database, each with its family.
