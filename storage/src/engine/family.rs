@@ -163,7 +163,8 @@ impl Family {
             return known.max(counted);
         }
         // A family that cannot be flushed now has at least what was counted.
-        let _is_flushed = self.db().flush_cf(self.handle()).is_ok();
+        let _is_flushed =
+            super::pressure::check_running(self.db()).is_ok() && self.db().flush_cf(self.handle()).is_ok();
         in_files().max(counted)
     }
 

@@ -384,7 +384,7 @@ impl Engine {
     pub fn flush(&self, family: &Family) -> Result<(), EngineError> {
         let mut options = FlushOptions::default();
         options.set_wait(true);
-        let flushed = self.db.flush_cf_opt(family.handle(), &options);
+        let flushed = pressure::check_running(&self.db).and_then(|()| self.db.flush_cf_opt(family.handle(), &options));
         flushed.map_err(|error| self.reports.write_failed(&self.db, error))?;
         self.watermark.record_manifest()
     }
@@ -401,7 +401,9 @@ impl Engine {
 
     /// Reclaims the space of deleted and overwritten keys of a family in a range; slow.
     pub fn compact(&self, family: &Family, from: Option<&[u8]>, to: Option<&[u8]>) {
-        self.db.compact_range_cf(family.handle(), from, to);
+        if pressure::check_running(&self.db).is_ok() {
+            self.db.compact_range_cf(family.handle(), from, to);
+        }
     }
 
     // ---- reading ----

@@ -2,14 +2,28 @@
 //!
 //! A stall holds up every writer of the database, the Raft log included. So bulk writers wait a little before RocksDB would.
 
-use rocksdb::{ErrorKind, WriteOptions};
+use rocksdb::{ErrorKind, WriteBatch, WriteOptions};
 
-use super::{Batch, Durability, Engine, EngineError, Family};
+use super::{Batch, Db, Durability, Engine, EngineError, Family};
 
 /// Unflushed memtables of a family from which bulk writers wait. RocksDB delays all writes from three.
 const IMMUTABLE_MEMTABLES_MAX: u64 = 2;
 /// The same for files in level 0. RocksDB delays all writes from twenty.
 const LEVEL0_FILES_MAX: u64 = 16;
+
+/// Fails if a full device has stopped RocksDB. To be called before anything that asks for a flush.
+///
+/// RocksDB resumes only once its flush thread is idle, and that thread sleeps for a second after each flush that it refuses. So a
+/// caller who retries a flush would keep the database stopped for ever.
+pub(super) fn check_running(db: &Db) -> Result<(), rocksdb::Error> {
+    let mut options = WriteOptions::default();
+    options.disable_wal(true);
+    options.set_no_slowdown(true);
+    match db.write_opt(WriteBatch::default(), &options) {
+        Err(error) if error.kind() != ErrorKind::Incomplete => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
 
 impl Engine {
     /// Writes a batch as [`Durability::Replayed`], unless RocksDB stalls writes. Returns whether it was written.

@@ -147,6 +147,12 @@ async fn count(client: &Client) -> Result<i64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_refuses_writes_and_recovers_by_itself() -> Result<()> {
+    // A commit that is accepted waits for space without a limit.
+    let limited = tokio::time::timeout(PATIENCE * 5, fill_and_empty_the_disk()).await;
+    limited.map_err(|_| anyhow::anyhow!("the server has not recovered"))?
+}
+
+async fn fill_and_empty_the_disk() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let Some(device) = Device::mount(&directory.path().join("device"))? else {
         skip("the right to mount a tmpfs (unshare --mount)");
