@@ -204,6 +204,14 @@ impl Draw {
     }
 }
 
+/// PostgreSQL does not sort by a column that equals a constant. But two local times equal one `timestamptz` when one of them lies
+/// in the skipped hour, so it is given an expression to sort by.
+fn with_sorted_times(statement: &str) -> String {
+    let (select_list, rest) = statement.split_once(" FROM ").unwrap_or((statement, ""));
+    let rest = rest.replace("ORDER BY x.ts", "ORDER BY x.ts + interval '0'");
+    format!("{} FROM {rest}", select_list.replace(".ts", ".ts + interval '0'"))
+}
+
 async fn compare(seed: u64, sizes: [u32; 3], shape_count: u64) -> Result<()> {
     let Some(postgres) = Postgres::start().await? else {
         return Ok(());
@@ -242,8 +250,9 @@ async fn compare(seed: u64, sizes: [u32; 3], shape_count: u64) -> Result<()> {
             };
             let statement = draw.statement();
             let context = || format!("CAMBIUM_SEED={seed}, shape {number}: {statement}");
+            let sorted = with_sorted_times(&statement);
             let (found, expected) =
-                tokio::try_join!(rows(&ours, &statement), rows(&theirs, &statement)).with_context(context)?;
+                tokio::try_join!(rows(&ours, &statement), rows(&theirs, &sorted)).with_context(context)?;
             ensure!(
                 found == expected,
                 "{}\nCambium: {found:?}\nPostgreSQL: {expected:?}",
