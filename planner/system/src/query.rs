@@ -426,6 +426,7 @@ impl Printer<'_> {
                 name,
                 alias,
                 args: None,
+                sample,
                 ..
             } => {
                 let relation = self.shown.relation(name).and_then(|id| self.catalog.relations.get(&id));
@@ -436,6 +437,9 @@ impl Printer<'_> {
                 let only = if forms::only(name).0 { "ONLY " } else { "" };
                 let _ = write!(self.out, "{only}{shown}");
                 self.alias(alias.as_ref());
+                if let Some(sql::TableSampleKind::AfterTableAlias(sample)) = sample {
+                    self.sample(sample);
+                }
             }
             sql::TableFactor::Table {
                 name,
@@ -489,6 +493,19 @@ impl Printer<'_> {
             other => {
                 self.out.push_str(&self.sql(other));
             }
+        }
+    }
+
+    fn sample(&mut self, sample: &sql::TableSample) {
+        let (method, percent) = sample
+            .name
+            .as_ref()
+            .zip(sample.quantity.as_ref())
+            .expect("the binder demands both");
+        let (method, percent) = (method.to_string().to_lowercase(), self.sql(&percent.value));
+        let _ = write!(self.out, " TABLESAMPLE {method} ({percent})");
+        if let Some(seed) = &sample.seed {
+            let _ = write!(self.out, " {seed}");
         }
     }
 

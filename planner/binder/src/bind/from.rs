@@ -107,14 +107,18 @@ impl Binder<'_> {
                 sample,
                 ..
             } => {
-                if sample.is_some() {
-                    return Err(SqlError::unsupported("TABLESAMPLE").at(self.at(name.span())));
-                }
+                let sample = sample.as_ref().map(|sample| self.bind_sample(sample)).transpose()?;
                 let rel_items = self.scope().items.len();
-                let rel = self.bind_named_relation(name, alias.as_ref())?;
+                let mut rel = self.bind_named_relation(name, alias.as_ref())?;
+                if let Some(sample) = sample {
+                    rel = self.sampled(rel, sample, self.at(name.span()))?;
+                }
                 let items = self.scope().items.split_off(rel_items);
                 Ok(Source { rel, items, whole: 0 })
             }
+            TableFactor::Table { sample: Some(_), .. } | TableFactor::Derived { sample: Some(_), .. } => Err(
+                SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"TABLESAMPLE\""),
+            ),
             TableFactor::Table {
                 name,
                 alias,
@@ -165,13 +169,8 @@ impl Binder<'_> {
                 lateral,
                 subquery,
                 alias,
-                sample,
-            } => {
-                if sample.is_some() {
-                    return Err(SqlError::unsupported("TABLESAMPLE"));
-                }
-                self.bind_derived(*lateral, subquery, alias.as_ref())
-            }
+                sample: None,
+            } => self.bind_derived(*lateral, subquery, alias.as_ref()),
             TableFactor::NestedJoin {
                 table_with_joins,
                 alias,

@@ -51,6 +51,7 @@ mod recursion;
 mod resolve;
 mod routine;
 pub mod same;
+mod sample;
 mod scope;
 mod select;
 mod setop;

@@ -1,6 +1,7 @@
 //! System information: the session, settings, types, sequences; and what the owner of the catalogs answers through
 //! [`crate::types::SessionFacts::catalog_call`].
 
+mod sample;
 mod size;
 mod table;
 

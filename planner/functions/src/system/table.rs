@@ -1,5 +1,6 @@
 //! System information and administration functions.
 
+use super::sample::is_sampled;
 use super::{
     collation_for, current_schemas, current_setting, find, format_type, interval_seconds, keywords, nulls, options,
     set_config, size_bytes, size_pretty, sleep, sleep_until, timezone_abbreviations, timezone_names, user_by_id,
@@ -171,6 +172,8 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(9056, "cambium.split_shard", &[INT8], BOOL, |c, a| c.session.catalog_call("cambium.split_shard", a)).volatile(),
     scalar(9057, "cambium.set_shard_limit", &[INT8], BOOL, |c, a| c.session.catalog_call("cambium.set_shard_limit", a)).volatile(),
     scalar(9058, "cambium.move_replica", &[INT8, INT8, INT8], BOOL, |c, a| c.session.catalog_call("cambium.move_replica", a)).lenient().volatile(),
+    scalar(9059, "cambium.is_sampled", &[BYTEA, OID, FLOAT4, FLOAT8], BOOL, is_sampled).lenient().stable(),
+    scalar(9060, "cambium.is_sampled", &[BYTEA, OID, FLOAT4, INT4], BOOL, is_sampled).lenient().stable(),
     scalar(2621, "pg_reload_conf", &[], BOOL, |c, a| c.session.catalog_call("pg_reload_conf", a)).volatile(),
     scalar(4032, "pg_sequence_last_value", &[REGCLASS], INT8, |c, a| c.session.catalog_call("pg_sequence_last_value", a)).volatile(),
     scalar(638, "pg_index_column_has_property", &[REGCLASS, INT4, TEXT], BOOL, |c, a| c.session.catalog_call("pg_index_column_has_property", a)).stable(),
