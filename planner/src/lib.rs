@@ -22,7 +22,7 @@ mod tests;
 pub use check::{Checked, check_replicas};
 pub use planner_binder::{bind, bound, domain, eval, partition, stored};
 pub use planner_ddl::{self as ddl, scram};
-pub use planner_executor::{catalog, counters, modify, optimizer, routine, sequence, session, threads};
+pub use planner_executor::{CopyIn, catalog, counters, modify, optimizer, routine, sequence, session, threads};
 pub use planner_functions as functions;
 pub use planner_parser as parse;
 pub use planner_system as system;

@@ -10,6 +10,7 @@
 //! `PROTOCOL.md` beside this crate says how it works.
 
 pub mod backup;
+mod bulk;
 pub mod cluster;
 mod coordinator;
 pub mod node;
@@ -23,6 +24,7 @@ mod golden_bytes;
 #[cfg(test)]
 mod tests;
 
+pub use bulk::{LoadTarget, LoadedRows, RowNumber, Sorted, Sorter};
 pub use cluster::join as network;
 pub use consensus::{Service, ServiceId, Timing, Transport, TransportError, Version, threads};
 pub use coordinator::live::NameLocks;

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use planner::CopyIn;
 use planner::catalog::{Relation, RelationKind, acl};
 use planner::eval::SessionFacts;
-use planner::modify::foreign_key::ForeignKeyQueue;
 use planner::statement::StatementContext;
 use planner::types::encoding::Encoding;
 use planner::{SqlError, SqlResult, SqlState, Type, types};
 use storage::Datum;
 use tokio::time::Instant;
+use txn::RowNumber;
 
-use super::guard::{guard, protect, receive};
+use super::guard::{guard, receive};
 use super::serve::Connection;
 use super::turns::paced;
 use super::{Stopped, Work};
@@ -96,13 +97,15 @@ impl Connection {
         };
         let forced = target.forced(&options)?;
         let context = self.session.context([].into()).await?;
+        let planner = self.session.services().planner.clone();
+        let positions: Vec<u16> = target.columns.iter().map(|(position, ..)| *position).collect();
+        let mut running = planner.begin_copy(&context, target.relation.id, &positions)?;
         let is_binary = options.format == Format::Binary;
         self.outbox.output.copy_response(b'G', is_binary, target.columns.len());
         self.outbox.flush().await?;
         let names = target.columns.iter().map(|(_, name, _)| name.clone()).collect();
         let mut decoder = Decoder::new(options, forced, target.relation.name.clone(), names);
         let mut batch = Batch::default();
-        let mut orphans = ForeignKeyQueue::default();
         let mut count = 0;
         loop {
             let frame = self.copy_frame(deadline).await?;
@@ -117,17 +120,17 @@ impl Connection {
                 batch.add(record, &decoder, &target, &self.shared)?;
                 if batch.is_full() {
                     count += self
-                        .insert(&context, &target, &decoder, &mut batch, &mut orphans, deadline)
+                        .insert(&context, &decoder, &mut batch, &mut running, deadline)
                         .await?;
                 }
             }
             if is_last {
                 count += self
-                    .insert(&context, &target, &decoder, &mut batch, &mut orphans, deadline)
+                    .insert(&context, &decoder, &mut batch, &mut running, deadline)
                     .await?;
-                let planner = self.session.services().planner.clone();
-                let finish = Box::pin(async { Ok(planner.finish_copy(&context, orphans).await?) });
-                guard(&mut self.reader, &self.shared, deadline, finish).await?;
+                let finish = Box::pin(async { Ok(planner.finish_copy(&context, &mut running).await?) });
+                let finished = guard(&mut self.reader, &self.shared, deadline, finish).await;
+                finished.map_err(|stopped| name_line(stopped, &running, &decoder, &[]))?;
                 self.settle(deadline).await?;
                 return Ok(Complete::Counted("COPY", count));
             }
@@ -172,54 +175,35 @@ impl Connection {
         Ok(Target { relation, columns })
     }
 
-    /// Inserts a batch. When it fails, its rows are tried one by one, so that the error names the line it is about.
     async fn insert(
         &mut self,
         context: &StatementContext,
-        target: &Target,
         decoder: &Decoder,
         batch: &mut Batch,
-        orphans: &mut ForeignKeyQueue,
+        running: &mut CopyIn,
         deadline: Option<Instant>,
     ) -> Work<u64> {
         let Batch { rows, lines, .. } = std::mem::take(batch);
         if rows.is_empty() {
             return Ok(0);
         }
-        let mark = context.transaction.savepoint();
-        let retry = rows.clone();
-        let error = match self.insert_rows(context, target, rows, orphans, deadline).await {
-            Err(Stopped::Error(error)) if is_about_a_row(&error) => error,
-            result => return result,
-        };
-        protect(async { Ok(context.transaction.rollback_to(mark).await.map_err(SqlError::from)?) }).await?;
-        for (row, line) in retry.into_iter().zip(lines) {
-            if let Err(stopped) = self.insert_rows(context, target, vec![row], orphans, deadline).await {
-                return Err(match stopped {
-                    Stopped::Error(error) => {
-                        let context = decoder.row_context(&line, &error);
-                        Stopped::Error(error.within(context))
-                    }
-                    other => other,
-                });
-            }
-        }
-        Err(error.into())
-    }
-
-    async fn insert_rows(
-        &mut self,
-        context: &StatementContext,
-        target: &Target,
-        rows: Vec<Vec<Datum>>,
-        orphans: &mut ForeignKeyQueue,
-        deadline: Option<Instant>,
-    ) -> Work<u64> {
         let planner = self.session.services().planner.clone();
-        let positions: Vec<u16> = target.columns.iter().map(|(position, ..)| *position).collect();
-        let table = target.relation.id;
-        let work = Box::pin(async { Ok(planner.copy_in(context, table, &positions, rows, orphans).await?) });
-        guard(&mut self.reader, &self.shared, deadline, work).await
+        let numbers = lines.iter().map(|line| RowNumber(line.number)).collect();
+        let work = Box::pin(async { Ok(planner.copy_in(context, running, rows, numbers).await?) });
+        let inserted = guard(&mut self.reader, &self.shared, deadline, work).await;
+        inserted.map_err(|stopped| name_line(stopped, running, decoder, &lines))
+    }
+}
+
+/// Adds the line that an error is about to its context. The text of a line is known only during its batch.
+fn name_line(stopped: Stopped, running: &CopyIn, decoder: &Decoder, lines: &[Line]) -> Stopped {
+    match (stopped, running.failed_row()) {
+        (Stopped::Error(error), Some(number)) if is_about_a_row(&error) => {
+            let line = lines.iter().find(|line| line.number == number);
+            let context = decoder.row_context(line.unwrap_or(&Line { number, text: None }), &error);
+            Stopped::Error(error.within(context))
+        }
+        (stopped, _) => stopped,
     }
 }
 

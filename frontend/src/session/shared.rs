@@ -175,6 +175,8 @@ pub struct Shared {
     is_started: AtomicBool,
     /// Whether `transaction_time` was read since this was last cleared.
     pub(super) has_read_clock: AtomicBool,
+    /// Whether the transaction was begun by BEGIN.
+    pub(super) is_in_block: AtomicBool,
     is_cancelled: AtomicBool,
     is_terminated: AtomicBool,
     /// Read and written with `activity` locked.
@@ -232,6 +234,7 @@ impl Shared {
             transaction: Mutex::default(),
             committing: Mutex::default(),
             is_committed: AtomicBool::new(false),
+            is_in_block: AtomicBool::new(false),
             reads_past_of: AtomicU64::new(0),
             services,
             seeded: Mutex::new(None),

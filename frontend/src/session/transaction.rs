@@ -25,6 +25,14 @@ pub struct Savepoint {
 }
 
 impl Session {
+    fn set_block(&mut self, block: Block) {
+        self.block = block;
+        let is_in_block = matches!(block, Block::Open | Block::Failed);
+        self.shared
+            .is_in_block
+            .store(is_in_block, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// BEGIN, START TRANSACTION
     pub(super) async fn begin_block(&mut self, modes: &Modes, tag: &'static str) -> SqlResult<Answer> {
         match self.block {
@@ -36,7 +44,7 @@ impl Session {
             }
             // What the text did before BEGIN belongs to the block.
             Block::Implicit if self.transaction.is_some() => {
-                self.block = Block::Open;
+                self.set_block(Block::Open);
                 self.shared.settings.lock().begin_once();
                 let current = self.characteristics();
                 *self.shared.characteristics.lock() = Some(current);
@@ -131,7 +139,7 @@ impl Session {
         let depth = self.find_savepoint(name)?;
         self.savepoints.truncate(depth + 1);
         self.restore_last_savepoint().await?;
-        self.block = Block::Open;
+        self.set_block(Block::Open);
         Ok(Answer::Done(Complete::Fixed("ROLLBACK")))
     }
 
@@ -238,7 +246,7 @@ impl Session {
     /// Puts the statements of one text, or everything up to Sync, into one implicit block.
     pub fn begin_implicit(&mut self) {
         if self.block == Block::Idle {
-            self.block = Block::Implicit;
+            self.set_block(Block::Implicit);
         }
     }
 
@@ -258,7 +266,7 @@ impl Session {
         match self.block {
             Block::Idle | Block::Implicit => self.abort().await,
             Block::Open => {
-                self.block = Block::Failed;
+                self.set_block(Block::Failed);
                 // Locks taken since the last savepoint go at once; the others are still needed for ROLLBACK TO.
                 if self.savepoints.is_empty() {
                     self.portals.retain(|_, portal| portal.survives_abort());
@@ -296,7 +304,7 @@ impl Session {
     async fn commit(&mut self) -> SqlResult<()> {
         self.shared.pacing.begin_ending();
         // Whatever comes, also if nobody waits for the end of this, the block is over.
-        self.block = Block::Implicit;
+        self.set_block(Block::Implicit);
         let mut ended = self.check_deferred().await;
         if ended.is_ok() {
             ended = self.hold_cursors().await;
@@ -386,7 +394,7 @@ impl Session {
     }
 
     fn open_block(&mut self) {
-        self.block = Block::Open;
+        self.set_block(Block::Open);
         self.has_queried = false;
         let modes = self.characteristics();
         *self.shared.characteristics.lock() = Some(modes);
@@ -402,7 +410,7 @@ impl Session {
         self.shared.finish_transaction(is_committed);
         *self.shared.committing.lock() = None;
         self.shared.deferred.lock().clear();
-        self.block = Block::Idle;
+        self.set_block(Block::Idle);
         self.has_queried = false;
         self.has_catalog_changes = false;
         self.savepoints.clear();

@@ -50,8 +50,18 @@ impl ExecutionSession for Shared {
         Box::pin(async move { super::advisory::call(&super::calls::services(self)?, self, function, args).await })
     }
 
-    fn count(&self, relation: u32, event: RelationEvent) {
-        self.count_relation(relation, event);
+    fn count_many(&self, relation: u32, event: RelationEvent, count: u64) {
+        self.count_relation(relation, event, count);
+    }
+
+    fn note_analyzed(&self, table: u32) {
+        if let Some(services) = self.services.upgrade() {
+            super::statistics::note_analyzed(&services.registry, table);
+        }
+    }
+
+    fn is_in_block(&self) -> bool {
+        self.is_in_block.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     fn database_statistics(&self, database: u32) -> DatabaseStatistics {

@@ -16,7 +16,7 @@ use crate::form::Form;
 use crate::lower::{Leaf, Lowering, inward, is_columnar, row_plan};
 use crate::memory::{RunPool, batch_bytes_max, is_outgrown};
 pub use crate::relational::adaptive::AdaptivePlan;
-use crate::relational::adaptive::{Begun, ColumnarEngine, Source, collect_scans};
+use crate::relational::adaptive::{Begun, COLUMNAR_ROWS_MIN, ColumnarEngine, EngineCosts, Source, collect_scans};
 use crate::relational::batch::{BATCH_ROWS, Batch};
 use crate::relational::memory::WORK_BYTES_DEFAULT;
 use crate::relational::operators::aggregate::AggregatePlan;
@@ -25,20 +25,42 @@ use crate::relational::operators::sort::SortPlan;
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::run_context::RunContext;
 use crate::relational::runtime::{Frame, Runtime, cancelled};
+use crate::row_scan::RowScan;
 use crate::rows::{ARROW_ROWS, to_rows};
 use crate::sample::Sample;
-use crate::scan::{parts, shares};
+use crate::scan::{PROCESSORS, parts, shares};
 use crate::stage::{SharedScan, Site};
 use crate::turns::{Running, hand_on};
-
-/// Rows of any one scan from which on the columnar engine runs.
-const COLUMNAR_ROWS_MIN: usize = 8192;
 
 /// Rows of a scan from which on the nodes of a cluster share it: it takes tens of milliseconds, and asking them takes one.
 const SHARED_ROWS_MIN: usize = 1 << 15;
 
 /// Rows that can be read as columns in the time that one takes by itself.
 const COLUMNAR_ADVANTAGE: usize = 6;
+
+/// Nanoseconds that a row is charged for not being in the column cache. Decoding takes longer, but later queries profit from it.
+const UNCACHED_COST: f64 = 60.0;
+
+/// Whether the result of any aggregate that DataFusion would compute depends on the order of its rows.
+fn depends_on_order(plan: &Arc<dyn Plan>) -> bool {
+    let plan = row_plan(plan);
+    let calls = plan
+        .as_any()
+        .downcast_ref::<AggregatePlan>()
+        .map(|plan| &plan.aggregates);
+    is_columnar(&*plan)
+        && (calls.into_iter().flatten().any(|call| call.depends_on_order())
+            || plan.inputs().iter().any(depends_on_order))
+}
+
+/// Whether every row that DataFusion would be given comes from one of these scans.
+fn reads_only(plan: &Arc<dyn Plan>, is_given: &dyn Fn(&Arc<dyn Plan>) -> bool) -> bool {
+    let plan = row_plan(plan);
+    match is_columnar(&*plan) {
+        true => plan.inputs().iter().all(|input| reads_only(input, is_given)),
+        false => is_given(&plan),
+    }
+}
 
 /// The scans below the part of a plan that DataFusion would compute whose order makes no difference to the result.
 fn collect_unordered(plan: &Arc<dyn Plan>, mut is_unordered: bool, scans: &mut Vec<Arc<dyn Plan>>) {
@@ -70,6 +92,16 @@ impl ColumnarEngine for Columnar {
             frame: frame.clone(),
             engine: Engine::Undecided,
         })
+    }
+
+    fn scan(
+        &self,
+        plan: Arc<ScanPlan>,
+        parts: Vec<ShardRows>,
+        runtime: &Arc<Runtime>,
+        frame: &Frame,
+    ) -> Box<dyn Operator> {
+        Box::new(RowScan::new(plan, parts, runtime, frame))
     }
 }
 
@@ -179,7 +211,7 @@ impl Adaptive {
     }
 }
 
-/// Reads the first rows of the scans, then opens the engine that suits them.
+/// Opens the engine that is expected to cost less. Without estimates, reads the first rows of the scans to find out.
 async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Engine> {
     let (mut scans, mut unordered) = (Vec::new(), Vec::new());
     collect_scans(&plan.rows, None, &mut scans);
@@ -191,7 +223,14 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
             plan.measure.iter().for_each(|measure| measure.set_columnar());
             return columns(plan, runtime, frame, begun, unordered).await;
         }
-        Some(_) | None => {}
+        Some(_) | None => match &plan.costs {
+            Some(costs) if prefers_columns(costs, &scans, runtime, frame).await? => {
+                plan.measure.iter().for_each(|measure| measure.set_columnar());
+                return columns(plan, runtime, frame, begun, unordered).await;
+            }
+            Some(_) => return Ok(Engine::Rows(plan.rows.clone().open(runtime, frame)?)),
+            None => {}
+        },
     }
     // If few rows come from the first scan, what can be looked up is not read.
     let mut looks_up = false;
@@ -239,6 +278,28 @@ async fn decide(plan: &AdaptivePlan, runtime: &Arc<Runtime>, frame: &Frame) -> S
     let mut frame = frame.clone();
     frame.begun = Some(Arc::new(Mutex::new(begun)));
     Ok(Engine::Rows(plan.rows.clone().open(runtime, &frame)?))
+}
+
+/// Compares the estimated costs, which depend on whether the tables that the row engine would not read are cached.
+async fn prefers_columns(
+    costs: &EngineCosts,
+    scans: &[Source],
+    runtime: &Arc<Runtime>,
+    frame: &Frame,
+) -> SqlResult<bool> {
+    let (saved, uncached) = (costs.rows - costs.columns, costs.avoided_rows * UNCACHED_COST);
+    if saved <= 0.0 || saved > uncached {
+        return Ok(saved > 0.0);
+    }
+    let (mut part_count, mut uncached_count) = (1.0, 1.0);
+    for source in scans.iter().filter(|source| source.lookup_rows_max.is_some()) {
+        let parts = parts(&source.scan, runtime, frame).await?.unwrap_or_default();
+        if has_many(&parts, COLUMNAR_ROWS_MIN).await {
+            part_count += parts.len() as f64;
+            uncached_count += parts.iter().filter(|part| part.segment().is_none()).count() as f64;
+        }
+    }
+    Ok(saved > uncached * uncached_count / part_count)
 }
 
 /// Whether all scans are sooner read as columns than those without a lookup row by row.
@@ -322,6 +383,16 @@ async fn columns(
         parted.extend(parts.map(|parts| (scan, parts)));
     }
     let exchange = exchange(plan, joined, &context).await?;
+    // Row operators stay in the session's task, and so does all above them.
+    let is_parted = |leaf: &Arc<dyn Plan>| parted.iter().any(|(scan, _)| Arc::ptr_eq(scan, leaf));
+    let is_ended = |leaf: &Arc<dyn Plan>| {
+        begun
+            .iter()
+            .any(|(scan, begun)| Arc::ptr_eq(scan, leaf) && begun.rest.is_none())
+    };
+    let is_alone = runtime.session.setting("max_parallel_workers_per_gather").as_deref() == Some("0");
+    let is_parallel =
+        !is_alone && exchange.is_none() && reads_only(&plan.rows, &|leaf| is_parted(leaf) || is_ended(leaf));
     let mut is_apart = true;
     let mut leaf = |plan: &Arc<dyn Plan>| -> SqlResult<Leaf> {
         if let Some(position) = parted.iter().position(|(scan, _)| Arc::ptr_eq(scan, plan)) {
@@ -345,6 +416,9 @@ async fn columns(
         leaf: &mut leaf,
         shared,
         exchange,
+        may_reorder: !depends_on_order(&plan.rows),
+        thread_count: if is_parallel { *PROCESSORS } else { 1 },
+        partition_count: 1,
     }
     .lower(&plan.rows)?;
     let pool = RunPool::new(runtime.budget.work_bytes());

@@ -155,6 +155,7 @@ pub(crate) struct Sum {
 
 impl Sum {
     /// Adds a value of an array.
+    #[inline]
     pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), NumericError> {
         self.count += 1;
         match read_small_numeric(bytes) {
@@ -164,6 +165,15 @@ impl Sum {
     }
 
     fn add_small(&mut self, small: (i128, u32)) -> Result<(), NumericError> {
+        if let (true, Some(mantissa)) = (small.1 == self.scale, self.mantissa.checked_add(small.0)) {
+            self.mantissa = mantissa;
+            return Ok(());
+        }
+        self.add_rescaled(small)
+    }
+
+    #[cold]
+    fn add_rescaled(&mut self, small: (i128, u32)) -> Result<(), NumericError> {
         if let Some((mantissa, scale)) = Operation::Add.of_small((self.mantissa, self.scale), small) {
             (self.mantissa, self.scale) = (mantissa, scale);
             return Ok(());

@@ -253,7 +253,13 @@ impl<'a> Exchange<'a> {
         };
         let (left_rows, right_rows) = ((left_exec, left_forms), (right_exec, right_forms));
         Ok(Some(Spread {
-            rows: join(hash_join, left_rows, right_rows, on, &self.context)?,
+            rows: join(
+                hash_join,
+                left_rows,
+                right_rows,
+                (on, crate::join::Hashed::Right),
+                &self.context,
+            )?,
             is_large: left.is_large || right.is_large,
             has_exchange: true,
             notes: notes([left.notes, right.notes], exchange, measure),

@@ -51,6 +51,8 @@ pub enum Form {
     Jsonb,
     /// Encoded values of any type.
     Stored,
+    /// The mantissas of numerics of this scale, as Int64. Only scans and expressions hold it, and no batch.
+    Scaled(u8),
 }
 
 impl Form {
@@ -84,7 +86,7 @@ impl Form {
             Form::Bool => DataType::Boolean,
             Form::Int2 => DataType::Int16,
             Form::Int4 | Form::Date => DataType::Int32,
-            Form::Int8 | Form::Time | Form::Timestamp | Form::TimestampTz => DataType::Int64,
+            Form::Int8 | Form::Time | Form::Timestamp | Form::TimestampTz | Form::Scaled(_) => DataType::Int64,
             Form::Float4 => DataType::Float32,
             Form::Float8 => DataType::Float64,
             Form::Text | Form::Json => DataType::Utf8,
@@ -108,7 +110,9 @@ impl Form {
             | Form::TimestampTz
             | Form::Oid
             | Form::Uuid => true,
-            Form::Float4 | Form::Float8 | Form::Json | Form::Numeric | Form::Jsonb | Form::Stored => false,
+            Form::Float4 | Form::Float8 | Form::Json | Form::Numeric | Form::Jsonb | Form::Stored | Form::Scaled(_) => {
+                false
+            }
         }
     }
 }
@@ -145,6 +149,7 @@ impl ArrayBuilder {
             Form::Int8 | Form::Time | Form::Timestamp | Form::TimestampTz => {
                 Self::Int8(Int64Builder::with_capacity(rows))
             }
+            Form::Scaled(_) => unreachable!("numerics are built in their general form"),
             Form::Float4 => Self::Float4(Float32Builder::with_capacity(rows)),
             Form::Float8 => Self::Float8(Float64Builder::with_capacity(rows)),
             Form::Oid => Self::Oid(UInt32Builder::with_capacity(rows)),
@@ -246,10 +251,12 @@ impl ArrayBuilder {
 /// First byte of a numeric that stands as scale and mantissa; otherwise the stored form follows.
 const SMALL: u8 = 1;
 const LARGE: u8 = 0;
+/// Bytes of the former.
+pub(crate) const SMALL_BYTES: usize = 19;
 
 /// A numeric as scale and mantissa.
-pub(crate) fn small_numeric(mantissa: i128, scale: u32) -> [u8; 19] {
-    let mut bytes = [0u8; 19];
+pub(crate) fn small_numeric(mantissa: i128, scale: u32) -> [u8; SMALL_BYTES] {
+    let mut bytes = [0u8; SMALL_BYTES];
     bytes[0] = SMALL;
     bytes[1..3].copy_from_slice(&(scale as u16).to_le_bytes());
     bytes[3..].copy_from_slice(&mantissa.to_le_bytes());
@@ -258,7 +265,7 @@ pub(crate) fn small_numeric(mantissa: i128, scale: u32) -> [u8; 19] {
 
 /// Mantissa and scale of a numeric of an array, if it stands as those.
 pub(crate) fn read_small_numeric(bytes: &[u8]) -> Option<(i128, u32)> {
-    let bytes: &[u8; 19] = bytes.try_into().ok()?;
+    let bytes: &[u8; SMALL_BYTES] = bytes.try_into().ok()?;
     if bytes[0] != SMALL {
         return None;
     }
@@ -361,6 +368,10 @@ fn read(array: &dyn Array, form: Form, row: usize) -> Datum {
             .try_into()
             .map_or(Datum::Null, Datum::Uuid),
         Form::Numeric => read_numeric(array.as_binary::<i32>().value(row)).map_or(Datum::Null, Datum::Numeric),
+        Form::Scaled(scale) => {
+            let mantissa = array.as_primitive::<Int64Type>().value(row);
+            Numeric::from_parts(mantissa.into(), scale.into()).map_or(Datum::Null, Datum::Numeric)
+        }
         Form::Bytea => Datum::bytea(array.as_binary::<i32>().value(row).to_vec()),
         Form::Jsonb => Datum::Jsonb(Jsonb::from_trusted_bytes(Bytes::copy_from_slice(
             array.as_binary::<i32>().value(row),

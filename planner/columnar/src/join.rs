@@ -44,31 +44,51 @@ pub(crate) fn equalities(
     keys.map(equality).collect()
 }
 
+/// The input of a join that is put into the hash table.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Hashed {
+    Left,
+    /// As in the row engine, so the output has the order of the left side.
+    Right,
+}
+
 /// Joins rows. Behind their own columns, of the forms given, they may have others for the equalities.
 pub(crate) fn join(
     plan: &HashJoinPlan,
     (left, left_forms): Rows,
     (right, right_forms): Rows,
-    on: Equalities,
+    (on, hashed): (Equalities, Hashed),
     context: &Arc<RunContext>,
 ) -> SqlResult<Rows> {
-    // DataFusion builds its table from the left input, the row engine from the right one; the sides stay as they are
-    // in the output, so the join is lowered with its sides exchanged and the columns put back in order.
-    let on = on.into_iter().map(|(left, right)| (right, left)).collect();
+    // DataFusion hashes its left input. To hash the right one the sides are exchanged, and the columns put back in order.
+    let is_exchanged = hashed == Hashed::Right;
     let kind = match plan.kind {
         JoinKind::Inner | JoinKind::Cross => JoinType::Inner,
-        JoinKind::Left => JoinType::Right,
-        JoinKind::Right => JoinType::Left,
+        JoinKind::Left => JoinType::Left,
+        JoinKind::Right => JoinType::Right,
         JoinKind::Full => JoinType::Full,
-        JoinKind::Semi => JoinType::RightSemi,
-        JoinKind::Anti => JoinType::RightAnti,
+        JoinKind::Semi => JoinType::LeftSemi,
+        JoinKind::Anti => JoinType::LeftAnti,
     };
     let both: Arc<[Form]> = left_forms.iter().chain(&*right_forms).copied().collect();
-    let filter = filter(&plan.on, &both, left_forms.len(), context);
-    let right_width = right.schema().fields().len();
-    let join = HashJoinExec::try_new(
-        narrow(right, &right_forms, context)?,
+    let filter = filter(&plan.on, &both, (left_forms.len(), hashed), context);
+    let (left_width, right_width) = (left.schema().fields().len(), right.schema().fields().len());
+    let (left, right) = (
         narrow(left, &left_forms, context)?,
+        narrow(right, &right_forms, context)?,
+    );
+    let (build, probe, on, kind) = match is_exchanged {
+        true => (
+            right,
+            left,
+            on.into_iter().map(|(left, right)| (right, left)).collect(),
+            kind.swap(),
+        ),
+        false => (left, right, on, kind),
+    };
+    let join = HashJoinExec::try_new(
+        build,
+        probe,
         on,
         filter,
         &kind,
@@ -80,14 +100,16 @@ pub(crate) fn join(
     .map_err(inward)?;
     let join: Arc<dyn ExecutionPlan> = Arc::new(join);
     let joined = join.schema();
-    let (forms, first_left) = match plan.kind {
-        JoinKind::Semi | JoinKind::Anti => (left_forms.clone(), 0),
-        JoinKind::Inner | JoinKind::Cross | JoinKind::Left | JoinKind::Right | JoinKind::Full => (both, right_width),
+    let (forms, first_left, first_right) = match plan.kind {
+        JoinKind::Semi | JoinKind::Anti => (left_forms.clone(), 0, 0),
+        _ if is_exchanged => (both, right_width, 0),
+        _ => (both, 0, left_width),
     };
-    let right_columns = 0..forms.len() - left_forms.len();
+    let right_columns = first_right..first_right + forms.len() - left_forms.len();
     let order = (first_left..first_left + left_forms.len()).chain(right_columns);
-    let is_in_order = order.clone().eq(0..joined.fields().len());
-    if forms.is_empty() || is_in_order {
+    // Columns are named by their position, which holds only while they all come from one side.
+    let is_in_order = right_width == 0 || matches!(plan.kind, JoinKind::Semi | JoinKind::Anti);
+    if forms.is_empty() || (is_in_order && forms.len() == joined.fields().len()) {
         return Ok((join, forms));
     }
     let columns = order.enumerate().map(|(slot, source)| {
@@ -116,18 +138,28 @@ fn narrow(
 }
 
 /// Conditions beyond the equalities, over the left row followed by the right row.
-fn filter(on: &[Program], both: &Arc<[Form]>, left_width: usize, context: &Arc<RunContext>) -> Option<JoinFilter> {
+fn filter(
+    on: &[Program],
+    both: &Arc<[Form]>,
+    (left_width, hashed): (usize, Hashed),
+    context: &Arc<RunContext>,
+) -> Option<JoinFilter> {
     if on.is_empty() {
         return None;
     }
+    let left = if hashed == Hashed::Left {
+        JoinSide::Left
+    } else {
+        JoinSide::Right
+    };
     let indices = (0..both.len()).map(|slot| match slot < left_width {
         true => ColumnIndex {
             index: slot,
-            side: JoinSide::Right,
+            side: left,
         },
         false => ColumnIndex {
             index: slot - left_width,
-            side: JoinSide::Left,
+            side: left.negate(),
         },
     });
     let condition = Program::all(on);

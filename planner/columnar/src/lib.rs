@@ -7,9 +7,9 @@
 //!     Scan a   │ scans gave more  ──► ScanExec a        arrays straight from the shards, which are read in parallel
 //!     Scan b  ─┘ rows than a batch    RowsExec b         where that cannot be: batches of rows turned into arrays
 //! ```
-//! The row operators define what a query means; this engine computes the same for inputs that are worth it. Nobody guesses
-//! sizes: [`adaptive`] reads the first rows of every scan and only then decides, and what was read is used by whichever
-//! engine runs. Values stand in arrays as [`form`] says; expressions are the same programs ([`vector`]).
+//! The row operators define what a query means; this engine computes the same for inputs that are worth it. With
+//! statistics, [`adaptive`] compares the costs of both. Without, it reads the first rows of every scan and only then decides, and
+//! what was read is used by whichever engine runs. Values stand in arrays as [`form`] says; expressions are the same programs ([`vector`]).
 //!
 //! In a cluster, the nodes that lead the shards of a very large scan share it, with what stands above it (`stage`). Of joins, and of
 //! aggregations with many groups, each computes some rows: before, they send each other those that belong together (`exchange`).
@@ -20,14 +20,17 @@
 pub mod adaptive;
 pub mod aggregate;
 mod decimal;
+mod decode;
 mod exchange;
 pub mod expression;
 pub mod form;
 mod join;
 pub mod lower;
 mod memory;
+mod row_scan;
 pub mod rows;
 mod sample;
+mod scaled;
 pub mod scan;
 pub(crate) mod stage;
 mod step;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use txn::{ShardRows, Shares};
 
 use crate::bound::ColumnId;
@@ -11,7 +12,7 @@ use crate::eval::{Layout, Program};
 use crate::exchange::Exchange;
 use crate::explain::node::Measure;
 use crate::form::Form;
-use crate::join::{equalities, join};
+use crate::join::{Hashed, equalities, join};
 pub(crate) use crate::relational::adaptive::{ColumnTypes, is_columnar, row_plan};
 use crate::relational::operators::aggregate::AggregatePlan;
 use crate::relational::operators::filter::FilterPlan;
@@ -80,6 +81,12 @@ pub(crate) struct Lowering<'a> {
     pub(crate) shared: Vec<(Arc<dyn Plan>, Arc<Shares>)>,
     /// The nodes that exchange rows for the plan, if it pays.
     pub(crate) exchange: Option<Exchange<'a>>,
+    /// Whether no result depends on the order of the rows.
+    pub(crate) may_reorder: bool,
+    /// Threads that an aggregation may use.
+    pub(crate) thread_count: usize,
+    /// Partitions that the scan at hand may have.
+    pub(crate) partition_count: usize,
 }
 
 /// The counters of a step, if EXPLAIN asks: rows that were read to choose the engine are read again.
@@ -118,7 +125,10 @@ impl Lowering<'_> {
                         return Err(SqlError::new(SqlState::INTERNAL_ERROR, "only scans are read in parts"));
                     };
                     let scan = Arc::new(ColumnScan::of(scan, &forms));
-                    Arc::new(ScanExec::new(scan, parts, measure_anew(&plan), &self.context))
+                    Arc::new(
+                        ScanExec::new(scan, parts, measure_anew(&plan), &self.context)
+                            .partitioned(self.partition_count),
+                    )
                 }
             };
             return Ok((exec, forms));
@@ -169,7 +179,7 @@ impl Lowering<'_> {
         };
         let input = match shared {
             Some((at, fragment)) => self.gather(at, fragment.then(sort.clone()))?,
-            None => self.lower(&plan.input)?,
+            None => self.lower_in(1, &plan.input)?,
         };
         sort.over(input, &self.context)
     }
@@ -205,7 +215,29 @@ impl Lowering<'_> {
             let (parts, forms) = self.gather(at, fragment.grouped(grouping.clone()))?;
             return grouping.finish(parts, &forms, &self.context);
         }
-        grouping.whole(self.lower(&plan.input)?, &self.context)
+        // The rounding of floats depends on their order, and should be the same each time.
+        let is_float = |arg: &Program| matches!(Form::of(arg.ty()), Form::Float4 | Form::Float8);
+        let is_parallel = self.may_reorder
+            && !plan.has_many_groups
+            && !plan.aggregates.iter().flat_map(|call| &call.args).any(is_float)
+            && grouping.has_parts(&forms_of(plan.input.layout(), self.types));
+        let (input, forms) = self.lower_in(if is_parallel { self.thread_count } else { 1 }, &plan.input)?;
+        if input.properties().output_partitioning().partition_count() == 1 {
+            return grouping.whole((input, forms), &self.context);
+        }
+        if !grouping.has_parts(&forms) {
+            return grouping.whole((Arc::new(CoalescePartitionsExec::new(input)), forms), &self.context);
+        }
+        let parts = grouping.part((input, forms.clone()), &self.context)?;
+        grouping.finish(Arc::new(CoalescePartitionsExec::new(parts)), &forms, &self.context)
+    }
+
+    /// Lowers a plan whose rows may come in so many partitions.
+    fn lower_in(&mut self, partition_count: usize, plan: &Arc<dyn Plan>) -> Lowered {
+        let around = std::mem::replace(&mut self.partition_count, partition_count);
+        let lowered = self.lower(plan);
+        self.partition_count = around;
+        lowered
     }
 
     /// A plan as a fragment over a scan that several nodes share, if other nodes can do all of it.
@@ -233,8 +265,11 @@ impl Lowering<'_> {
     }
 
     fn hash_join(&mut self, plan: &HashJoinPlan) -> Lowered {
-        let (left, right) = (self.lower(&plan.left)?, self.lower(&plan.right)?);
+        let (hashed, left, right) = match self.may_reorder && plan.is_left_smaller {
+            true => (Hashed::Left, self.lower_in(1, &plan.left)?, self.lower(&plan.right)?),
+            false => (Hashed::Right, self.lower(&plan.left)?, self.lower_in(1, &plan.right)?),
+        };
         let on = equalities(plan, &left.1, &right.1, &self.context);
-        join(plan, left, right, on, &self.context)
+        join(plan, left, right, (on, hashed), &self.context)
     }
 }

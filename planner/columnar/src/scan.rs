@@ -5,16 +5,17 @@
 //!   shard 2 ─ task: …                                   ├─ in turn ─► batches
 //!   shard 3   (waits until one of those is done)        ┘
 //! ```
-//! A value goes from RocksDB's memory into its array at once, without a row in between. As many shards are read at a time
-//! as there are processors; batches are taken from them in turn, so that the order of rows, which nobody above may ask for,
-//! is at least the same each time.
+//! As many shards are read at a time as there are processors; batches are taken from them in turn, so that the order of rows,
+//! which nobody above may ask for, is at least the same each time. Below an aggregation that runs on several threads, each of
+//! those reads parts by itself.
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
-use arrow::array::{ArrayRef, AsArray, NullArray};
+use arrow::array::BooleanArray;
+use arrow::compute::FilterBuilder;
 use arrow::datatypes::SchemaRef;
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -28,23 +29,22 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use storage::Datum;
-use storage::mvcc::RowRef;
-use storage::version::ValueRef;
 use txn::{KeyRange, ShardRows, Shares};
 
-use crate::SqlResult;
+use crate::decode::Decoder;
+use crate::eval::program::Node;
 use crate::eval::{Program, portable};
 use crate::explain::node::Measure;
-use crate::form::{ArrayBuilder, Form};
-use crate::memory::batch_bytes_max;
+use crate::form::Form;
 use crate::relational::access::Target;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::plan::Plan;
 use crate::relational::run_context::RunContext;
 use crate::relational::runtime::{Frame, Runtime};
-use crate::rows::{ARROW_ROWS, schema_of};
+use crate::rows::schema_of;
 use crate::turns::{Running, batches_of};
 use crate::vector::Vectors;
+use crate::{SqlResult, scaled};
 
 /// What of a scan is read by columns: nothing if rows have to come in order, be locked one by one, be merged with own writes,
 /// or be found by an index.
@@ -110,19 +110,12 @@ pub(crate) struct ColumnScan {
 impl ColumnScan {
     /// What a plan wants; `forms` are those of its output.
     pub(crate) fn of(plan: &ScanPlan, forms: &[Form]) -> Self {
-        let mut columns: Vec<(usize, Form)> = Vec::new();
-        let mut add = |slot: usize, form: Form| {
-            if !columns.iter().any(|(known, _)| *known == slot) {
-                columns.push((slot, form));
-            }
-        };
-        plan.slots.iter().zip(forms).for_each(|(slot, form)| add(*slot, *form));
-        let condition = (!plan.filter.is_empty()).then(|| Program::all(&plan.filter));
-        if let Some(condition) = &condition {
-            condition
-                .root
-                .for_each_slot(&mut |slot| add(slot, stored_form(plan, slot)));
+        let mut columns = columns_read(plan);
+        for (slot, form) in &mut columns {
+            let output = plan.slots.iter().position(|output| output == slot);
+            *form = output.map_or(*form, |place| forms[place]);
         }
+        let condition = (!plan.filter.is_empty()).then(|| Program::all(&plan.filter));
         Self {
             table: plan.table.id,
             missing: plan.missing.clone(),
@@ -155,6 +148,7 @@ impl ColumnScan {
 /// What a task does with the rows of a shard.
 struct Reader {
     scan: Arc<ColumnScan>,
+    decoder: Decoder,
     schema: SchemaRef,
     context: Arc<RunContext>,
     measure: Option<Arc<Measure>>,
@@ -164,12 +158,28 @@ struct Reader {
 pub(crate) struct ScanExec {
     /// Which scan of the query it is, if other nodes read it.
     number: usize,
-    parts: Mutex<Option<Vec<ShardRows>>>,
+    parts: Arc<Mutex<Unread>>,
     reader: Arc<Reader>,
     properties: Arc<PlanProperties>,
 }
 
+/// The parts that no partition has taken yet.
+struct Unread {
+    parts: VecDeque<ShardRows>,
+    /// Partitions that have not ended, and the rows of those that have.
+    reader_count: usize,
+    rows: u64,
+}
+
 impl ScanExec {
+    /// The same leaf with several partitions, which take its parts in any order.
+    pub(crate) fn partitioned(mut self, count: usize) -> Self {
+        self.parts.lock().reader_count = count;
+        let properties = PlanProperties::clone(&self.properties);
+        self.properties = Arc::new(properties.with_partitioning(Partitioning::UnknownPartitioning(count)));
+        self
+    }
+
     /// A leaf over what [`parts`] gave.
     pub(crate) fn new(
         scan: Arc<ColumnScan>,
@@ -185,6 +195,7 @@ impl ScanExec {
             Boundedness::Bounded,
         );
         let reader = Reader {
+            decoder: Decoder::new(scan.table, &scan.missing, &scan.columns),
             scan,
             schema,
             context: context.clone(),
@@ -192,7 +203,11 @@ impl ScanExec {
         };
         Self {
             number: 0,
-            parts: Mutex::new(Some(parts)),
+            parts: Arc::new(Mutex::new(Unread {
+                parts: parts.into(),
+                reader_count: 1,
+                rows: 0,
+            })),
             reader: Arc::new(reader),
             properties: Arc::new(properties),
         }
@@ -212,6 +227,21 @@ impl ScanExec {
     }
 }
 
+/// The slots of the extended stored row that a scan reads, with their forms: first those of the output.
+pub(crate) fn columns_read(plan: &ScanPlan) -> Vec<(usize, Form)> {
+    let mut columns: Vec<(usize, Form)> = Vec::new();
+    let mut add = |slot: usize| {
+        if !columns.iter().any(|(known, _)| *known == slot) {
+            columns.push((slot, stored_form(plan, slot)));
+        }
+    };
+    plan.slots.iter().for_each(|slot| add(*slot));
+    plan.filter
+        .iter()
+        .for_each(|condition| condition.root.for_each_slot(&mut add));
+    columns
+}
+
 /// Form of a column of the extended stored row: behind the table's columns stand the row's key and the table's oid.
 fn stored_form(scan: &ScanPlan, slot: usize) -> Form {
     match scan.table.columns.get(slot) {
@@ -222,86 +252,42 @@ fn stored_form(scan: &ScanPlan, slot: usize) -> Form {
 }
 
 impl Reader {
-    /// Reads the next rows of a part; says whether there may be more.
-    fn read(&self, part: &mut ShardRows) -> SqlResult<(Option<RecordBatch>, bool)> {
-        let scan = &*self.scan;
-        let mut builders: Vec<ArrayBuilder> = scan
-            .columns
-            .iter()
-            .map(|(_, form)| ArrayBuilder::new(*form, ARROW_ROWS))
-            .collect();
-        let mut rows = 0;
-        let mut visit = |key: &[u8], row: RowRef<'_>| -> SqlResult<()> {
-            rows += 1;
-            for ((slot, _), builder) in scan.columns.iter().zip(&mut builders) {
-                match row_value(scan, *slot, key, &row)? {
-                    Some(value) => builder.push_value(value)?,
-                    None => builder.push(&scan.missing[*slot])?,
-                }
-            }
-            Ok(())
-        };
-        // Storage bounds the bytes that it reads, but not the defaults that stand in for columns added later.
-        let missing = scan.columns.iter().filter_map(|(slot, _)| scan.missing.get(*slot));
-        let missing_bytes: usize = missing.map(Datum::size).sum();
-        let rows_max = (batch_bytes_max() / missing_bytes.max(1)).clamp(1, ARROW_ROWS);
-        let is_more = part.visit(rows_max, &mut visit)?;
-        let batch = self.batch(rows, builders)?;
-        Ok((batch, is_more))
-    }
-
-    /// Drops the rows that fail the conditions.
-    fn batch(&self, rows: usize, builders: Vec<ArrayBuilder>) -> SqlResult<Option<RecordBatch>> {
-        if rows == 0 {
+    /// Reads the next rows of a part, and drops those that fail the conditions.
+    fn read(&self, part: &mut ShardRows) -> SqlResult<Option<RecordBatch>> {
+        self.context.check()?;
+        let (scan, columns) = (&*self.scan, self.decoder.read(part)?);
+        let conditions = scan.condition.iter().flat_map(|condition| match &condition.root {
+            Node::And(conditions) => conditions,
+            one => std::slice::from_ref(one),
+        });
+        let vectors = Vectors::of(&columns, self.context.eval_context());
+        let passing = vectors.passing(conditions).map_err(crate::lower::inward)?;
+        let kept = passing.count_set_bits();
+        if let (Some(measure), true) = (&self.measure, kept < columns.rows) {
+            measure.remove((columns.rows - kept) as u64);
+        }
+        if kept == 0 {
             return Ok(None);
         }
-        let scan = &*self.scan;
-        let mut arrays: Vec<ArrayRef> = builders.into_iter().map(ArrayBuilder::finish).collect();
-        let mut kept = rows;
-        if let Some(condition) = &scan.condition {
-            let mask = self.mask(condition, rows, &arrays)?;
-            let mask = mask.as_boolean();
-            kept = mask.iter().filter(|passes| *passes == Some(true)).count();
-            if let (Some(measure), true) = (&self.measure, kept < rows) {
-                measure.remove((rows - kept) as u64);
-            }
-            if kept == 0 {
-                return Ok(None);
-            }
-            if kept < rows {
-                // Those of the output come first.
-                arrays.truncate(scan.slots.len().min(scan.columns.len()));
-                for array in &mut arrays {
-                    *array = arrow::compute::filter(array, mask).map_err(arrow_error)?;
-                }
-            }
-        }
-        let output = scan.slots.iter().map(|slot| {
-            let place = scan.columns.iter().position(|(known, _)| known == slot);
-            arrays[place.unwrap_or_default()].clone()
-        });
+        let filter = FilterBuilder::new(&BooleanArray::new(passing, None)).optimize().build();
+        let output = |slot: &usize| {
+            let array = filter.filter(&columns.arrays[*slot]).map_err(arrow_error)?;
+            Ok(match columns.forms[*slot] {
+                Form::Scaled(scale) => scaled::to_numerics(&array, scale),
+                _ => array,
+            })
+        };
+        let output = scan.slots.iter().map(output).collect::<SqlResult<_>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(kept));
-        RecordBatch::try_new_with_options(self.schema.clone(), output.collect(), &options)
+        RecordBatch::try_new_with_options(self.schema.clone(), output, &options)
             .map(Some)
             .map_err(arrow_error)
     }
 
-    fn mask(&self, condition: &Program, rows: usize, arrays: &[ArrayRef]) -> SqlResult<ArrayRef> {
-        static UNREAD: LazyLock<ArrayRef> = LazyLock::new(|| Arc::new(NullArray::new(0)));
-        let width = self.scan.missing.len() + 2;
-        let mut columns = vec![UNREAD.clone(); width];
-        let mut forms = vec![Form::Stored; width];
-        for ((slot, form), array) in self.scan.columns.iter().zip(arrays) {
-            columns[*slot] = array.clone();
-            forms[*slot] = *form;
+    fn note_run(&self, rows: u64, started: Instant) {
+        if let Some(measure) = &self.measure {
+            measure.add_run(rows, u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX));
         }
-        let vectors = Vectors {
-            columns: &columns,
-            forms: &forms,
-            rows,
-            context: self.context.eval_context(),
-        };
-        vectors.array(condition, Form::Bool).map_err(crate::lower::inward)
     }
 }
 
@@ -309,41 +295,59 @@ fn arrow_error(error: arrow::error::ArrowError) -> crate::SqlError {
     crate::lower::inward(error.into())
 }
 
-/// A value of the extended stored row; `None` if the row is shorter.
-fn row_value<'a>(
-    scan: &ColumnScan,
-    slot: usize,
-    key: &'a [u8],
-    row: &'a RowRef<'_>,
-) -> SqlResult<Option<ValueRef<'a>>> {
-    let width = scan.missing.len();
-    Ok(match slot {
-        _ if slot < width => row.column(slot).map_err(txn::TxnError::from)?,
-        _ if slot == width => Some(ValueRef::Bytea(key)),
-        _ => Some(ValueRef::Oid(scan.table)),
-    })
-}
-
 /// Reads a shard.
 fn run(reader: &Arc<Reader>, mut part: ShardRows) -> Running {
     let reader = reader.clone();
     Running::start(|batches| async move {
-        loop {
-            reader.context.check()?;
-            let (batch, is_more) = reader.read(&mut part)?;
-            if let Some(batch) = batch
+        while !part.is_done() {
+            if let Some(batch) = reader.read(&mut part)?
                 && batches.send(batch).await.is_err()
             {
-                return Ok(());
-            }
-            if !is_more {
-                return Ok(());
+                break;
             }
             // A batch takes milliseconds: other tasks of this thread must have their turn.
             tokio::task::yield_now().await;
         }
+        Ok(())
     })
 }
+
+/// One of several partitions of a scan.
+struct Partition {
+    reader: Arc<Reader>,
+    unread: Arc<Mutex<Unread>>,
+    part: Option<ShardRows>,
+    rows: u64,
+    started: Instant,
+}
+
+impl Partition {
+    async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
+        loop {
+            tokio::task::yield_now().await;
+            let Some(part) = self.part.as_mut().filter(|part| !part.is_done()) else {
+                let mut unread = self.unread.lock();
+                self.part = unread.parts.pop_front();
+                if self.part.is_some() {
+                    continue;
+                }
+                (unread.reader_count, unread.rows) = (unread.reader_count - 1, unread.rows + self.rows);
+                if unread.reader_count == 0 {
+                    self.reader.note_run(unread.rows, self.started);
+                }
+                return Ok(None);
+            };
+            if let Some(batch) = self.reader.read(part)? {
+                self.rows += batch.num_rows() as u64;
+                return Ok(Some(batch));
+            }
+        }
+    }
+}
+
+/// The processors that a query may use.
+pub(crate) static PROCESSORS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
 
 /// The shards of a scan, taken in turn.
 struct Turns {
@@ -356,18 +360,13 @@ struct Turns {
 
 impl Turns {
     async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
-        static PROCESSORS: LazyLock<usize> =
-            LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
         loop {
             while self.running.len() < *PROCESSORS {
                 let Some(part) = self.waiting.pop_front() else { break };
                 self.running.push_back(run(&self.reader, part));
             }
             let Some(mut first) = self.running.pop_front() else {
-                if let Some(measure) = &self.reader.measure {
-                    let elapsed = u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX);
-                    measure.add_run(self.rows, elapsed);
-                }
+                self.reader.note_run(self.rows, self.started);
                 return Ok(None);
             };
             if let Some(batch) = first.next().await? {
@@ -416,18 +415,39 @@ impl ExecutionPlan for ScanExec {
     }
 
     fn execute(&self, _: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let Some(parts) = self.parts.lock().take() else {
-            return Err(DataFusionError::Internal("rows are read once".to_owned()));
+        let (reader, schema, started) = (self.reader.clone(), self.reader.schema.clone(), Instant::now());
+        let batches = match self.properties.output_partitioning().partition_count() {
+            1 => {
+                let mut unread = self.parts.lock();
+                if std::mem::take(&mut unread.reader_count) == 0 {
+                    return Err(DataFusionError::Internal("rows are read once".to_owned()));
+                }
+                let (waiting, running) = (std::mem::take(&mut unread.parts), VecDeque::new());
+                batches_of(
+                    Turns {
+                        reader,
+                        waiting,
+                        running,
+                        rows: 0,
+                        started,
+                    },
+                    |turns| turns.next().boxed(),
+                )
+            }
+            _ => {
+                let unread = self.parts.clone();
+                batches_of(
+                    Partition {
+                        reader,
+                        unread,
+                        part: None,
+                        rows: 0,
+                        started,
+                    },
+                    |own| own.next().boxed(),
+                )
+            }
         };
-        let turns = Turns {
-            reader: self.reader.clone(),
-            waiting: parts.into(),
-            running: VecDeque::new(),
-            rows: 0,
-            started: Instant::now(),
-        };
-        let schema = self.reader.schema.clone();
-        let batches = batches_of(turns, |turns| turns.next().boxed());
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)))
     }
 }

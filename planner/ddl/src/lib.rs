@@ -46,6 +46,7 @@ mod partition;
 mod partition_bound;
 mod partition_keys;
 mod propagate;
+mod rebuild;
 mod references;
 mod rename_type;
 mod role;

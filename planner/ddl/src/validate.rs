@@ -1,25 +1,22 @@
-//! What DDL does to rows that exist: checking them against new constraints, filling new indexes, rewriting columns.
+//! What DDL does to rows that exist: checking them against new constraints, and rewriting columns.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::StreamExt;
 use storage::{Datum, Row};
-use txn::{Key, KeyRange, Mode, RowWrite};
+use txn::{Key, KeyRange, Mode, RowWrite, Selection};
 
 use super::Ddl;
 use super::alter_table::value_at;
 use crate::bind::Purpose;
 use crate::breath::Breath;
-use crate::catalog::{Constraint, ConstraintKind, Index, Relation};
+use crate::catalog::{Constraint, ConstraintKind, Relation};
 use crate::eval::EvalContext;
+use crate::modify::derive;
 use crate::modify::program::{TableProgram, row_program};
-use crate::modify::violation::{describe_values, name_table};
-use crate::modify::writer::Writer;
-use crate::modify::{derive, index};
+use crate::modify::violation::name_table;
 use crate::{SqlError, SqlResult, SqlState, domain, stored};
-use planner_binder::deparse::objects::index_keys;
 
 impl Ddl<'_> {
     pub(super) fn eval_context(&self) -> EvalContext<'_> {
@@ -70,8 +67,22 @@ impl Ddl<'_> {
     pub(super) async fn for_each_row(
         &self,
         table: &Relation,
+        visit: impl FnMut(&Key, Row) -> SqlResult<()> + Send,
+    ) -> SqlResult<()> {
+        self.for_each_row_of(table, None, visit).await
+    }
+
+    /// As [`Self::for_each_row`]; only the given columns need to be right.
+    pub(super) async fn for_each_row_of(
+        &self,
+        table: &Relation,
+        columns: Option<BTreeSet<u16>>,
         mut visit: impl FnMut(&Key, Row) -> SqlResult<()> + Send,
     ) -> SqlResult<()> {
+        let selection = Selection {
+            columns: columns.map(|columns| columns.into_iter().collect()),
+            conditions: None,
+        };
         let program = self.program_of(&Relation {
             constraints: Vec::new(),
             indexes: Vec::new(),
@@ -80,7 +91,7 @@ impl Ddl<'_> {
         let mut rows = self
             .context
             .transaction
-            .scan_newest(table.id, KeyRange::default(), false);
+            .scan_newest_selected(table.id, selection, KeyRange::default());
         let mut breath = Breath::new(&self.context.cancel);
         while let Some(batch) = rows.next().await {
             for (key, mut row) in batch? {
@@ -88,49 +99,6 @@ impl Ddl<'_> {
                 visit(&key, row)?;
                 breath.after_row().await?;
             }
-        }
-        Ok(())
-    }
-
-    /// Writes the entries of a new index for the rows that exist, and checks uniqueness.
-    pub(super) async fn fill_index(&self, table: &Relation, index: &Index) -> SqlResult<()> {
-        let program = self.program_of(table)?;
-        let Some(target) = program.indexes.iter().find(|candidate| candidate.index.id == index.id) else {
-            return Ok(());
-        };
-        let context = self.eval_context();
-        let mut seen: HashMap<Bytes, ()> = HashMap::new();
-        self.for_each_row(table, |key, row| {
-            let Some(entry) = index::entry(target, &row, &context)? else {
-                return Ok(());
-            };
-            if index.unique && !entry.is_distinct && seen.insert(entry.value.clone(), ()).is_some() {
-                let columns = index_keys(self.catalog(), &*self.context.session, table, index);
-                let values = describe_values(entry.values.iter().zip(index.keys.iter().map(|key| key.ty)), &context);
-                return Err(SqlError::new(
-                    SqlState::UNIQUE_VIOLATION,
-                    format!("could not create unique index \"{}\"", index.name),
-                )
-                .detail(format!("Key ({columns})=({values}) is duplicated."))
-                .object(|object| {
-                    name_table(object, table, &*self.context.session);
-                    object.constraint = Some(index.name.clone());
-                }));
-            }
-            Ok(self
-                .context
-                .transaction
-                .write_index(table.id, index.id, index.unique, &entry.value, key, true)?)
-        })
-        .await
-    }
-
-    /// Writes all entries of indexes anew.
-    pub(super) async fn refill(&self, table: &Relation, indexes: &[Index]) -> SqlResult<()> {
-        // The entries of a primary key are the rows themselves.
-        for index in indexes.iter().filter(|index| !index.primary) {
-            self.context.transaction.clear_index(table.id, index.id)?;
-            self.fill_index(table, index).await?;
         }
         Ok(())
     }
@@ -225,7 +193,7 @@ impl Ddl<'_> {
     }
 
     pub(super) async fn validate_not_null(&self, table: &Relation, at: u16) -> SqlResult<()> {
-        self.for_each_row(table, |_, row| {
+        self.for_each_row_of(table, Some([at].into()), |_, row| {
             if !value_at(&row, at).is_null() {
                 return Ok(());
             }
@@ -307,62 +275,5 @@ impl Ddl<'_> {
             domain::check_within(session, ty, &value)
         })
         .await
-    }
-
-    /// Stores the rows of a table under its primary key, which was just added, or under row ids, because it has none any more.
-    pub(super) async fn rekey_rows(&self, table: &Relation) -> SqlResult<()> {
-        let mut rows = Vec::new();
-        self.for_each_row(table, |key, row| {
-            rows.push(row);
-            Ok(self.context.transaction.write(table.id, key, RowWrite::Delete)?)
-        })
-        .await?;
-        self.store_anew(table, rows).await
-    }
-
-    /// Stores rows, whose old keys are gone, under those that the table gives them. Entries of indexes name rows by their keys: a
-    /// new one may be another row's old one, so all entries go before any is written.
-    pub(super) async fn store_anew(&self, table: &Relation, rows: Vec<Row>) -> SqlResult<()> {
-        if rows.is_empty() {
-            return Ok(());
-        }
-        let program = self.program_of(&Relation {
-            constraints: Vec::new(),
-            indexes: table.indexes.iter().filter(|index| index.primary).cloned().collect(),
-            ..table.clone()
-        })?;
-        let writer = Writer::new(self.planner, self.context);
-        let mut seen: HashSet<Key> = HashSet::new();
-        let mut breath = Breath::new(&self.context.cancel);
-        for row in rows {
-            breath.after_row().await?;
-            let key = writer.row_key(&program, &row).await?;
-            if !seen.insert(key.clone()) {
-                return Err(self.duplicated(&program, &row));
-            }
-            self.context.transaction.write(table.id, &key, RowWrite::Put(row))?;
-        }
-        self.context.transaction.next_command();
-        self.refill(table, &table.indexes).await
-    }
-
-    /// 23505 for a row whose primary key another one has.
-    fn duplicated(&self, program: &TableProgram, row: &Row) -> SqlError {
-        let table = &program.table;
-        let Some(primary) = table.primary_key() else {
-            return SqlError::new(SqlState::INTERNAL_ERROR, "two rows have the same number");
-        };
-        let columns = index_keys(self.catalog(), &*self.context.session, table, primary);
-        let values = program.primary_key.iter().map(|at| &row[usize::from(*at)]);
-        let values = describe_values(values.zip(primary.keys.iter().map(|key| key.ty)), &self.eval_context());
-        SqlError::new(
-            SqlState::UNIQUE_VIOLATION,
-            format!("could not create unique index \"{}\"", primary.name),
-        )
-        .detail(format!("Key ({columns})=({values}) is duplicated."))
-        .object(|object| {
-            name_table(object, table, &*self.context.session);
-            object.constraint = Some(primary.name.clone());
-        })
     }
 }

@@ -28,9 +28,9 @@ impl RelationCounts {
         self.0[event as usize]
     }
 
-    /// Counts one event.
-    pub fn count(&mut self, event: RelationEvent) {
-        self.0[event as usize] += 1;
+    /// Counts events.
+    pub fn count(&mut self, event: RelationEvent, count: u64) {
+        self.0[event as usize] += count;
     }
 
     /// Adds the events of another.

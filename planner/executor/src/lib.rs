@@ -23,7 +23,7 @@ pub mod session;
 pub mod statement;
 pub mod threads;
 
-pub use executor::{Executor, Extensions, RunDefinition, SystemRelations};
+pub use executor::{CopyIn, Executor, Extensions, RunDefinition, SystemRelations};
 use planner_binder::{bind, bound, deparse, domain, eval, partition, stored};
 use planner_parser as parse;
 use planner_types::{self as types, SqlError, SqlResult, SqlState, Type, function as functions};

@@ -47,7 +47,20 @@ pub trait ExecutionSession: SessionView {
     }
 
     /// Counts an event of the table or index with this OID. It is called for every written row.
-    fn count(&self, _relation: u32, _event: RelationEvent) {}
+    fn count(&self, relation: u32, event: RelationEvent) {
+        self.count_many(relation, event, 1);
+    }
+
+    /// Counts several such events.
+    fn count_many(&self, _relation: u32, _event: RelationEvent, _count: u64) {}
+
+    /// Reports that ANALYZE is about to read all columns of a table.
+    fn note_analyzed(&self, _table: u32) {}
+
+    /// Whether the transaction was begun by BEGIN, so that the client decides how long it holds its locks.
+    fn is_in_block(&self) -> bool {
+        true
+    }
 
     /// What this node has counted of the database with this OID.
     fn database_statistics(&self, _database: u32) -> DatabaseStatistics {

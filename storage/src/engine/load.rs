@@ -12,7 +12,7 @@ const OPEN_BYTES_MAX: u64 = 1 << 30;
 const FILE_BYTES_MIN: u64 = 4 << 20;
 const FILE_BYTES_MAX: u64 = 128 << 20;
 
-/// Writes keys into several families. The keys of each family must ascend.
+/// Writes keys into several families. A new file begins wherever the keys of a family do not ascend, which should be rare.
 pub struct Loader<'a> {
     engine: &'a Engine,
     options: &'a Options,
@@ -25,10 +25,18 @@ struct OpenFile<'a> {
     writer: SstFileWriter<'a>,
     path: PathBuf,
     bytes: u64,
+    last_key: Vec<u8>,
+}
+
+impl Drop for OpenFile<'_> {
+    fn drop(&mut self) {
+        // Ingesting has moved it, unless something failed.
+        let _ = std::fs::remove_file(&self.path);
+    }
 }
 
 impl Engine {
-    /// Fills families that nobody else uses yet.
+    /// Adds keys to families. They become visible and durable file by file.
     ///
     /// # Errors
     /// What RocksDB or `fill` reports; part of the keys is then loaded.
@@ -56,13 +64,17 @@ impl<'a> Loader<'a> {
     /// Adds a key to the family at `index`.
     ///
     /// # Errors
-    /// The key does not follow the previous one, or the device failed.
+    /// The device failed, or is full.
     pub fn put(&mut self, index: usize, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        if self.open[index].as_ref().is_some_and(|file| key <= &file.last_key[..]) {
+            self.finish_file(index)?;
+        }
         if self.open[index].is_none() {
             self.open[index] = Some(self.create_file()?);
         }
         let file = self.open[index].as_mut().expect("created above");
         file.writer.put(key, value)?;
+        key.clone_into(&mut file.last_key);
         file.bytes += (key.len() + value.len()) as u64;
         if file.bytes >= self.file_bytes_max {
             self.finish_file(index)?;
@@ -76,7 +88,12 @@ impl<'a> Loader<'a> {
         let path = self.engine.tmp().join(name);
         let writer = SstFileWriter::create(self.options);
         writer.open(&path)?;
-        Ok(OpenFile { writer, path, bytes: 0 })
+        Ok(OpenFile {
+            writer,
+            path,
+            bytes: 0,
+            last_key: Vec::new(),
+        })
     }
 
     fn finish_file(&mut self, index: usize) -> Result<(), EngineError> {
@@ -84,6 +101,6 @@ impl<'a> Loader<'a> {
             return Ok(());
         };
         file.writer.finish()?;
-        self.engine.ingest(&self.families[index], vec![file.path])
+        self.engine.ingest(&self.families[index], vec![file.path.clone()])
     }
 }

@@ -75,7 +75,7 @@ impl Engine {
         }
     }
 
-    /// Moves exported files into a family that was just staged. On return their contents are durable.
+    /// Moves table files into a family. On return their contents are durable.
     pub fn ingest(&self, family: &Family, files: Vec<PathBuf>) -> Result<(), EngineError> {
         if files.is_empty() {
             return Ok(());

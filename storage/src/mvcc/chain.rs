@@ -135,6 +135,17 @@ impl Chain {
         Ok(())
     }
 
+    /// What a read sees of the newest chain of a key; `None` if it needs older versions.
+    pub(crate) fn between(mut self, hidden_below: u64, at: u64) -> Option<Chain> {
+        match self.base() {
+            Some((timestamp, _)) if timestamp > at => return None,
+            Some((timestamp, _)) if timestamp < hidden_below => (self.has_base, self.is_pinned) = (false, false),
+            Some(_) | None => {}
+        }
+        self.links.retain(|link| (hidden_below..=at).contains(&link.timestamp));
+        Some(self)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.links.is_empty()
     }
@@ -248,6 +259,6 @@ impl Chain {
     }
 }
 
-fn is_base(version: &[u8]) -> Result<bool, StorageError> {
+pub(super) fn is_base(version: &[u8]) -> Result<bool, StorageError> {
     Ok(encoded::kind(version)? != Kind::Delta)
 }

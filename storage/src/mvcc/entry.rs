@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 
+use super::cache::Trail;
 use super::chain::Unapplied;
 use super::layout::split_entry;
-use super::scan::{Chunk, Direction, copy};
+use super::scan::{Chunk, Direction, bound_behind, copy};
 use super::split_version_key;
 use crate::StorageError;
 use crate::engine::View;
@@ -16,78 +17,89 @@ use crate::engine::View;
 /// Entries between two encoded keys (half-open) at a timestamp: (value, key of the row), at most `count_max`.
 pub fn scan_entries(
     view: &View,
-    (from, to): (&[u8], &[u8]),
+    range: (&[u8], &[u8]),
     direction: Direction,
     at: u64,
     hidden_below: u64,
     count_max: usize,
 ) -> Result<Chunk<(Bytes, Bytes)>, StorageError> {
-    let mut items = Vec::new();
-    if from >= to {
-        return Ok(Chunk { items, next: None });
-    }
-    let mut cursor = view.cursor(Some(from), Some(to))?;
-    match direction {
-        Direction::Forward => cursor.seek_to_first(),
-        Direction::Reverse => cursor.seek_to_last(),
-    }
-    let mut block = BytesMut::new();
-    let mut current: Option<Found> = None;
-    while let Some((versioned, version)) = cursor.item() {
-        let Some((entry, timestamp)) = split_version_key(versioned) else {
-            break;
-        };
-        if current.as_ref().is_none_or(|found| found.key != entry) {
-            if let Some(found) = current.take() {
-                found.emit(&mut items, &mut block)?;
-                if items.len() >= count_max {
-                    let next = match direction {
-                        Direction::Forward => Bytes::copy_from_slice(entry),
-                        Direction::Reverse => Bytes::from(found.key),
-                    };
-                    return Ok(Chunk {
-                        items,
-                        next: Some(next),
-                    });
-                }
-            }
-            current = Some(Found {
-                key: entry.to_vec(),
-                newest: None,
-            });
-        }
-        if timestamp <= at && timestamp >= hidden_below {
-            let found = current.as_mut().expect("set above");
-            // Forward the first one seen is the newest, backward the last one.
-            if direction == Direction::Reverse || found.newest.is_none() {
-                found.newest = Some(decode_entry(version)?);
-            }
-        }
-        match direction {
-            Direction::Forward => cursor.next(),
-            Direction::Reverse => cursor.prev(),
-        }
-    }
-    cursor.status()?;
-    if let Some(found) = current {
-        found.emit(&mut items, &mut block)?;
-    }
-    Ok(Chunk { items, next: None })
+    let mut found = Found::new(count_max);
+    let next = found.scan(view, range, direction, (at, hidden_below), &mut Trail::default())?;
+    let items = found.items;
+    Ok(Chunk { items, next })
 }
 
-struct Found {
-    key: Vec<u8>,
-    /// Whether it is there, as of the newest version seen.
-    newest: Option<bool>,
+/// The entries of a chunk so far.
+pub(super) struct Found {
+    pub(super) items: Vec<(Bytes, Bytes)>,
+    count_max: usize,
+    block: BytesMut,
 }
 
 impl Found {
-    fn emit(&self, items: &mut Vec<(Bytes, Bytes)>, block: &mut BytesMut) -> Result<(), StorageError> {
-        if self.newest == Some(true) {
-            let (value, row) = split(&self.key)?;
-            items.push((copy(block, value), copy(block, row)));
+    pub(super) fn new(count_max: usize) -> Found {
+        Found {
+            items: Vec::new(),
+            count_max,
+            block: BytesMut::new(),
         }
-        Ok(())
+    }
+
+    /// Adds the entries of a range until the chunk is full. Returns the bound to go on from.
+    pub(super) fn scan(
+        &mut self,
+        view: &View,
+        (from, to): (&[u8], &[u8]),
+        direction: Direction,
+        (at, hidden_below): (u64, u64),
+        trail: &mut Trail,
+    ) -> Result<Option<Bytes>, StorageError> {
+        if from >= to {
+            return Ok(None);
+        }
+        let mut cursor = view.cursor(Some(from), Some(to))?;
+        match direction {
+            Direction::Forward => cursor.seek_to_first(),
+            Direction::Reverse => cursor.seek_to_last(),
+        }
+        let mut key = Vec::new();
+        while let Some((first, _)) = cursor.key().and_then(split_version_key) {
+            first.clone_into(&mut key);
+            let (mut is_present, mut has_newer, mut count) = (None, false, 0);
+            while let Some((versioned, version)) = cursor.item() {
+                let Some((_, timestamp)) = split_version_key(versioned).filter(|(entry, _)| *entry == key) else {
+                    break;
+                };
+                (has_newer, count) = (has_newer || timestamp > at, count + 1);
+                // Forward the first one seen is the newest, backward the last one.
+                if (hidden_below..=at).contains(&timestamp) && (direction == Direction::Reverse || is_present.is_none())
+                {
+                    is_present = Some(decode_entry(version)?);
+                }
+                match direction {
+                    Direction::Forward => cursor.next(),
+                    Direction::Reverse => cursor.prev(),
+                }
+            }
+            if !cursor.valid() {
+                cursor.status()?;
+            }
+            match (has_newer, is_present) {
+                (true, _) => trail.newer(),
+                (false, Some(true)) => trail.live(),
+                (false, _) => trail.dead(&key, count),
+            }
+            if is_present == Some(true) {
+                let (value, row) = split(&key)?;
+                self.items
+                    .push((copy(&mut self.block, value), copy(&mut self.block, row)));
+                if self.items.len() >= self.count_max {
+                    return Ok(Some(bound_behind(&key, direction)));
+                }
+            }
+        }
+        cursor.status()?;
+        Ok(None)
     }
 }
 

@@ -14,9 +14,26 @@ pub fn row_key(table: u32, primary_key: &[u8]) -> Vec<u8> {
 
 /// Key of an index entry, without timestamp.
 pub fn entry_key(index: u32, value: &[u8], primary_key: &[u8]) -> Vec<u8> {
-    let mut key = key::index_key(index, value, primary_key, 0);
-    key.truncate(key.len() - super::TIMESTAMP_SIZE);
+    let mut key = Vec::with_capacity(HEADER_SIZE + value.len() + primary_key.len() + VALUE_SIZE_SIZE);
+    write_entry_key(&mut key, index, value, primary_key);
     key
+}
+
+/// Appends what [`row_key`] returns.
+pub fn write_row_key(out: &mut Vec<u8>, table: u32, primary_key: &[u8]) {
+    out.push(key::SPACE_ROW);
+    out.extend_from_slice(&table.to_be_bytes());
+    out.extend_from_slice(primary_key);
+}
+
+/// Appends what [`entry_key`] returns.
+pub fn write_entry_key(out: &mut Vec<u8>, index: u32, value: &[u8], primary_key: &[u8]) {
+    let size = u16::try_from(value.len()).expect("a value was checked against KEY_BYTES_MAX");
+    out.push(key::SPACE_INDEX);
+    out.extend_from_slice(&index.to_be_bytes());
+    out.extend_from_slice(value);
+    out.extend_from_slice(primary_key);
+    out.extend_from_slice(&size.to_be_bytes());
 }
 
 /// Keys of a table's rows between two primary keys (half-open; `None` is unbounded).
@@ -59,7 +76,7 @@ pub fn id_of(key: &[u8]) -> Option<u32> {
 }
 
 /// Value and primary key of an entry's key without timestamp.
-pub(crate) fn split_entry(key: &[u8]) -> Option<(&[u8], &[u8])> {
+pub fn split_entry(key: &[u8]) -> Option<(&[u8], &[u8])> {
     let (key, size) = key.split_last_chunk::<VALUE_SIZE_SIZE>()?;
     key.get(HEADER_SIZE..)?
         .split_at_checked(usize::from(u16::from_be_bytes(*size)))

@@ -18,6 +18,7 @@
 //! Everything here is synchronous and reads one [`View`](crate::engine::View). The caller has made sure that everything
 //! at or below its timestamp is in the family (PROTOCOL.md T3).
 
+mod cache;
 mod chain;
 mod clear;
 mod collect;
@@ -37,12 +38,16 @@ mod parts_law;
 #[cfg(test)]
 mod tests;
 
+pub use cache::{Column, ReadCache, Segment, Stretch, Ticket, Walked, Written, cached_bytes};
 pub use chain::Unapplied;
 pub use clear::Clears;
 pub use collect::{NewVersion, check_family, collect_key, consolidate, is_removal, keys_below, keys_with_garbage};
 pub use entry::{decode_entry, encode_entry, newest_entries, scan_entries};
 pub use flatten::{Effect, effect_of, flatten};
-pub use layout::{HEADER_SIZE, entry_key, entry_range, id_of, row_key, row_range, value_range};
+pub use layout::{
+    HEADER_SIZE, entry_key, entry_range, id_of, row_key, row_range, split_entry, value_range, write_entry_key,
+    write_row_key,
+};
 pub use pieces::cut_rows;
 pub use row::{Asked, Changes, RowState, Wanted, changes_of, changes_since, newest_row, row_at};
 pub use scan::{Chunk, Direction, Snapshot, scan_rows};

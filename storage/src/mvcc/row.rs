@@ -68,7 +68,7 @@ pub fn newest_row(
     state(&chain, wanted)
 }
 
-fn state(chain: &Chain, wanted: Wanted<'_>) -> Result<RowState, StorageError> {
+pub(super) fn state(chain: &Chain, wanted: Wanted<'_>) -> Result<RowState, StorageError> {
     let base = chain.base();
     let put_at = match base {
         Some((timestamp, version)) if encoded::kind(version)? == Kind::Full => timestamp,

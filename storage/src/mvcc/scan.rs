@@ -5,6 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::cache::Trail;
 use super::chain::Chain;
 use super::{HEADER_SIZE, TIMESTAMP_SIZE, split_version_key, version_key};
 use crate::Row;
@@ -58,55 +59,95 @@ pub fn scan_rows(
     snapshot: Snapshot<'_>,
     count_max: usize,
 ) -> Result<Chunk<(Bytes, Row)>, StorageError> {
-    let mut items = Vec::with_capacity(count_max.min(1024));
-    let mut bytes = 0;
-    let next = walk(view, range, direction, snapshot, |key, chain| {
-        let size = chain.size();
-        bytes += size.full_bytes + size.delta_bytes;
-        if let Some(row) = chain.fold_columns(snapshot.columns)? {
-            items.push((key, row));
-        }
-        Ok(items.len() < count_max && bytes < CHUNK_BYTES_MAX)
-    })?;
+    let mut found = Found::new(count_max);
+    let next = found.scan(view, range, direction, snapshot, &mut Trail::default())?;
+    let items = found.items;
     Ok(Chunk { items, next })
 }
 
-/// Calls `visit` with each key of the range that has a version at or below `at`, until it returns `false`. Returns the
-/// bound to go on from.
-fn walk(
-    view: &View,
-    (from, to): (&[u8], &[u8]),
-    direction: Direction,
-    Snapshot { at, hidden_below, .. }: Snapshot<'_>,
-    mut visit: impl FnMut(Bytes, Chain) -> Result<bool, StorageError>,
-) -> Result<Option<Bytes>, StorageError> {
-    if from >= to {
-        return Ok(None);
-    }
-    let mut cursor = view.cursor(Some(from), Some(to))?;
-    let mut key = Vec::new();
-    let mut block = BytesMut::new();
-    match direction {
-        Direction::Forward => cursor.seek_to_first(),
-        Direction::Reverse => cursor.seek_to_last(),
-    }
-    loop {
-        let found = match direction {
-            Direction::Forward => next_chain(&mut cursor, &mut key, &mut block, at, hidden_below)?,
-            Direction::Reverse => previous_chain(&mut cursor, &mut key, &mut block, at, hidden_below)?,
-        };
-        let Some(chain) = found else {
-            cursor.status()?;
-            return Ok(None);
-        };
-        let behind_header = key.get(HEADER_SIZE..).unwrap_or_default();
-        if !chain.is_empty() && !visit(copy(&mut block, behind_header), chain)? {
-            return Ok(Some(match direction {
-                Direction::Forward => after_versions(&key).into(),
-                Direction::Reverse => Bytes::copy_from_slice(&key),
-            }));
+/// The rows of a chunk so far.
+pub(super) struct Found {
+    pub(super) items: Vec<(Bytes, Row)>,
+    count_max: usize,
+    bytes: u64,
+    block: BytesMut,
+}
+
+impl Found {
+    pub(super) fn new(count_max: usize) -> Found {
+        Found {
+            items: Vec::with_capacity(count_max.min(1024)),
+            count_max,
+            bytes: 0,
+            block: BytesMut::new(),
         }
     }
+
+    /// Adds the rows of a range until the chunk is full. Returns the bound to go on from.
+    pub(super) fn scan(
+        &mut self,
+        view: &View,
+        (from, to): (&[u8], &[u8]),
+        direction: Direction,
+        snapshot: Snapshot<'_>,
+        trail: &mut Trail,
+    ) -> Result<Option<Bytes>, StorageError> {
+        if from >= to {
+            return Ok(None);
+        }
+        let mut cursor = view.cursor(Some(from), Some(to))?;
+        let (mut key, visible) = (Vec::new(), (snapshot.at, snapshot.hidden_below));
+        match direction {
+            Direction::Forward => cursor.seek_to_first(),
+            Direction::Reverse => cursor.seek_to_last(),
+        }
+        loop {
+            let found = match direction {
+                Direction::Forward => next_chain(&mut cursor, &mut key, &mut self.block, visible)?,
+                Direction::Reverse => previous_chain(&mut cursor, &mut key, &mut self.block, visible)?,
+            };
+            let Some(Versions {
+                chain,
+                count,
+                has_newer,
+            }) = found
+            else {
+                cursor.status()?;
+                return Ok(None);
+            };
+            let (size, row) = (chain.size(), chain.fold_columns(snapshot.columns)?);
+            match (has_newer, &row) {
+                (true, _) => trail.newer(),
+                (false, Some(_)) => trail.live(),
+                (false, None) => trail.dead(&key, count),
+            }
+            if let Some(row) = row {
+                let behind_header = key.get(HEADER_SIZE..).unwrap_or_default();
+                self.items.push((copy(&mut self.block, behind_header), row));
+            }
+            self.bytes += size.full_bytes + size.delta_bytes;
+            if self.items.len() >= self.count_max || self.bytes >= CHUNK_BYTES_MAX {
+                return Ok(Some(bound_behind(&key, direction)));
+            }
+        }
+    }
+}
+
+/// Where a scan goes on after a key.
+pub(super) fn bound_behind(key: &[u8], direction: Direction) -> Bytes {
+    match direction {
+        Direction::Forward => after_versions(key).into(),
+        Direction::Reverse => Bytes::copy_from_slice(key),
+    }
+}
+
+/// What a scan has found of one key.
+#[derive(Default)]
+pub(super) struct Versions {
+    pub(super) chain: Chain,
+    /// Versions that were stepped over.
+    count: u64,
+    has_newer: bool,
 }
 
 /// Copies bytes into the current block, or a new one.
@@ -133,26 +174,30 @@ pub(super) fn next_chain(
     cursor: &mut Cursor,
     key: &mut Vec<u8>,
     block: &mut BytesMut,
-    at: u64,
-    hidden_below: u64,
-) -> Result<Option<Chain>, StorageError> {
+    visible: (u64, u64),
+) -> Result<Option<Versions>, StorageError> {
     let Some((found, _)) = cursor.key().map(split).transpose()? else {
         return Ok(None);
     };
-    key.clear();
-    key.extend_from_slice(found);
-    let mut chain = Chain::default();
-    let mut is_complete = false;
-    let mut skipped = 0;
-    loop {
-        let Some((versioned, version)) = cursor.item() else {
-            return Ok(Some(chain));
-        };
+    found.clone_into(key);
+    read_forward(cursor, key, block, visible).map(Some)
+}
+
+fn read_forward(
+    cursor: &mut Cursor,
+    key: &[u8],
+    block: &mut BytesMut,
+    (at, hidden_below): (u64, u64),
+) -> Result<Versions, StorageError> {
+    let (mut versions, mut is_complete, mut skipped) = (Versions::default(), false, 0);
+    while let Some((versioned, version)) = cursor.item() {
         let (found, timestamp) = split(versioned)?;
-        if found != key.as_slice() {
-            return Ok(Some(chain));
+        if found != key {
+            return Ok(versions);
         }
+        versions.count += 1;
         if timestamp > at || is_complete || timestamp < hidden_below {
+            versions.has_newer |= timestamp > at;
             is_complete |= timestamp < hidden_below;
             skipped += 1;
             if skipped > SKIP_COUNT_MAX {
@@ -164,37 +209,46 @@ pub(super) fn next_chain(
                 continue;
             }
         } else {
-            is_complete = chain.push(timestamp, copy(block, version))?;
+            is_complete = versions.chain.push(timestamp, copy(block, version))?;
         }
         cursor.next();
     }
+    cursor.status()?;
+    Ok(versions)
 }
 
-/// As [`next_chain`], from the end of a key's versions backwards: the oldest comes first.
+/// As [`next_chain`], from the end of a key's versions backwards: the oldest comes first. Of many, only the newest are read.
 fn previous_chain(
     cursor: &mut Cursor,
     key: &mut Vec<u8>,
     block: &mut BytesMut,
-    at: u64,
-    hidden_below: u64,
-) -> Result<Option<Chain>, StorageError> {
+    (at, hidden_below): (u64, u64),
+) -> Result<Option<Versions>, StorageError> {
     let Some((found, _)) = cursor.key().map(split).transpose()? else {
         return Ok(None);
     };
-    key.clear();
-    key.extend_from_slice(found);
-    let mut chain = Chain::default();
+    found.clone_into(key);
+    let mut versions = Versions::default();
     while let Some((versioned, version)) = cursor.item() {
         let (found, timestamp) = split(versioned)?;
         if found != key.as_slice() {
-            break;
+            return Ok(Some(versions));
         }
+        versions.count += 1;
+        if versions.count > SKIP_COUNT_MAX as u64 {
+            cursor.seek(key);
+            let versions = read_forward(cursor, key, block, (at, hidden_below))?;
+            cursor.seek_back(key);
+            return Ok(Some(versions));
+        }
+        versions.has_newer |= timestamp > at;
         if timestamp <= at && timestamp >= hidden_below {
-            chain.push_newer(timestamp, copy(block, version))?;
+            versions.chain.push_newer(timestamp, copy(block, version))?;
         }
         cursor.prev();
     }
-    Ok(Some(chain))
+    cursor.status()?;
+    Ok(Some(versions))
 }
 
 pub(super) fn split(versioned: &[u8]) -> Result<(&[u8], u64), StorageError> {

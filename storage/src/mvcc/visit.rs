@@ -2,6 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::cache::Trail;
 use super::encoded::{self, Kind};
 use super::scan::{CHUNK_BYTES_MAX, SKIP_COUNT_MAX, after_versions, next_chain, split};
 use super::{HEADER_SIZE, version_key};
@@ -38,59 +39,91 @@ impl RowRef<'_> {
 /// What reading or `visit` returns.
 pub fn visit_rows<E: From<StorageError>>(
     view: &View,
-    (from, to): (&[u8], &[u8]),
-    (at, hidden_below): (u64, u64),
+    range: (&[u8], &[u8]),
+    visible: (u64, u64),
     count_max: usize,
     visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
 ) -> Result<Option<Bytes>, E> {
-    if from >= to {
-        return Ok(None);
+    Room::new(count_max).visit(view, range, visible, &mut Trail::default(), visit)
+}
+
+/// The rows and bytes that a visit may still read.
+pub(super) struct Room {
+    count: usize,
+    bytes: u64,
+}
+
+impl Room {
+    pub(super) fn new(count_max: usize) -> Room {
+        Room {
+            count: count_max,
+            bytes: CHUNK_BYTES_MAX,
+        }
     }
-    let mut cursor = view.cursor(Some(from), Some(to)).map_err(StorageError::from)?;
-    let (mut key, mut block) = (Vec::new(), BytesMut::new());
-    let (mut count, mut bytes, mut younger) = (0, 0, 0);
-    cursor.seek_to_first();
-    while let Some((versioned, version)) = cursor.item() {
-        let (found, timestamp) = split(versioned)?;
-        if timestamp > at {
-            younger += 1;
-            if younger > SKIP_COUNT_MAX {
-                younger = 0;
-                let seen = version_key(found, at);
-                cursor.seek(&seen);
+
+    /// Visits the rows of a range until the room is used up. Returns the bound to go on from.
+    pub(super) fn visit<E: From<StorageError>>(
+        &mut self,
+        view: &View,
+        (from, to): (&[u8], &[u8]),
+        (at, hidden_below): (u64, u64),
+        trail: &mut Trail,
+        visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
+    ) -> Result<Option<Bytes>, E> {
+        if from >= to {
+            return Ok(None);
+        }
+        let mut cursor = view.cursor(Some(from), Some(to)).map_err(StorageError::from)?;
+        let (mut key, mut block, mut younger) = (Vec::new(), BytesMut::new(), 0);
+        cursor.seek_to_first();
+        while let Some((versioned, version)) = cursor.item() {
+            let (found, timestamp) = split(versioned)?;
+            if timestamp > at {
+                trail.newer();
+                younger += 1;
+                if younger % SKIP_COUNT_MAX == 0 {
+                    let seen = version_key(found, at);
+                    cursor.seek(&seen);
+                } else {
+                    cursor.next();
+                }
+                continue;
+            }
+            found.clone_into(&mut key);
+            let mut is_live = false;
+            if timestamp < hidden_below {
+                skip_versions(&mut cursor, &key)?;
+            } else if encoded::kind(version)? == Kind::Delta {
+                let versions = next_chain(&mut cursor, &mut key, &mut block, (at, hidden_below))?;
+                let chain = versions.unwrap_or_default().chain;
+                self.bytes = self
+                    .bytes
+                    .saturating_sub(chain.size().full_bytes + chain.size().delta_bytes);
+                if let Some(row) = chain.fold()? {
+                    visit(key.get(HEADER_SIZE..).unwrap_or_default(), RowRef::Folded(&row))?;
+                    is_live = true;
+                }
             } else {
-                cursor.next();
+                self.bytes = self.bytes.saturating_sub(version.len() as u64);
+                if let Some(row) = encoded::open_base(version)? {
+                    visit(key.get(HEADER_SIZE..).unwrap_or_default(), RowRef::Stored(row))?;
+                    is_live = true;
+                }
+                skip_versions(&mut cursor, &key)?;
             }
-            continue;
-        }
-        younger = 0;
-        key.clear();
-        key.extend_from_slice(found);
-        if timestamp < hidden_below {
-            skip_versions(&mut cursor, &key)?;
-            continue;
-        }
-        bytes += version.len() as u64;
-        if encoded::kind(version)? == Kind::Delta {
-            let chain = next_chain(&mut cursor, &mut key, &mut block, at, hidden_below)?;
-            let row = chain.map(|chain| chain.fold()).transpose()?.flatten();
-            if let Some(row) = row {
-                visit(key.get(HEADER_SIZE..).unwrap_or_default(), RowRef::Folded(&row))?;
-                count += 1;
+            // The newer versions just before may have been this key's.
+            match std::mem::take(&mut younger) > 0 || is_live {
+                true => trail.live(),
+                false => trail.dead(&key, 1),
             }
-        } else {
-            if let Some(row) = encoded::open_base(version)? {
-                visit(key.get(HEADER_SIZE..).unwrap_or_default(), RowRef::Stored(row))?;
-                count += 1;
+            self.count = self.count.saturating_sub(usize::from(is_live));
+            if self.count == 0 || self.bytes == 0 {
+                return Ok(Some(after_versions(&key).into()));
             }
-            skip_versions(&mut cursor, &key)?;
         }
-        if count >= count_max || bytes >= CHUNK_BYTES_MAX {
-            return Ok(Some(after_versions(&key).into()));
-        }
+        cursor.status().map_err(StorageError::from)?;
+        Ok(None)
     }
-    cursor.status().map_err(StorageError::from)?;
-    Ok(None)
 }
 
 /// Moves behind the versions of a key the cursor stands at.

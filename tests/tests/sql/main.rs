@@ -2,7 +2,9 @@
 
 mod access_paths;
 mod advisory_locks;
+mod bulk_loads;
 mod catalogs;
+mod column_cache;
 mod definitions;
 mod depth;
 mod foreign_keys;

@@ -15,7 +15,7 @@ use consensus::{NodeId, Transport};
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use storage::StorageError;
-use storage::mvcc::{self, RowRef};
+use storage::mvcc::{self, RowRef, Segment, Stretch, Walked};
 
 use crate::coordinator::interrupt::Interrupt;
 use crate::coordinator::transaction::Inner;
@@ -33,12 +33,18 @@ use crate::{KeyRange, Node, TableId, TxnError};
 /// Parts that a scan has at least, if there are so many rows: for as many threads.
 const PARTS_MIN: usize = 8;
 
+static PROCESSORS: std::sync::LazyLock<usize> =
+    std::sync::LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
+
 /// How long a node waits for its replica when it was given a share as the leader, and another one leads by now. Unlike other
 /// scans, a share cannot be fetched in pages.
 const SHARE_LAG_MAX: Duration = Duration::from_secs(5);
 
 /// Rows that are counted without a break. What is read at once of larger ones counts for as many.
 const ROWS_COUNTED: usize = 8192;
+
+/// Fewer rows at the end of a range are not cached, so that the bounds of queries do not cut a table into crumbs.
+const SEGMENT_ROWS_MIN: usize = 128;
 
 /// What is left of some of a shard's rows in a range of a table, at the snapshot of the statement that asked for it.
 #[derive(Clone)]
@@ -100,6 +106,14 @@ impl ShardRows {
     pub async fn has_more_than(&self, count: usize) -> bool {
         let (mut rest, mut seen) = (self.clone(), 0);
         loop {
+            if let Some(segment) = rest.segment() {
+                seen += segment.row_count();
+                rest.from = segment.end().clone();
+                if seen > count {
+                    return true;
+                }
+                continue;
+            }
             let wanted = (count - seen).saturating_add(1).min(ROWS_COUNTED);
             let mut found = 0;
             let mut visit = |_: &[u8], _: RowRef<'_>| {
@@ -127,23 +141,96 @@ impl ShardRows {
         count_max: usize,
         visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
     ) -> Result<bool, E> {
-        if let Some(scan) = &self.scan {
-            scan.0.interrupt.check()?;
-        }
+        let Some(next) = self.read((&self.from, &self.to), count_max, visit)?.next else {
+            return Ok(false);
+        };
+        self.from = next;
+        Ok(true)
+    }
+
+    fn read<E: From<TxnError>>(
+        &self,
+        range: (&[u8], &[u8]),
+        count_max: usize,
+        visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
+    ) -> Result<Walked, E> {
+        self.check()?;
         let mut visit = |key: &[u8], row: RowRef<'_>| visit(key, row).map_err(Stop::Visitor);
-        let range = (&*self.from, &*self.to);
-        let next = match self
+        let walked = match self
             .stored
             .visit_rows(self.table, range, self.at, count_max, &mut visit)
         {
-            Ok(next) => next,
+            Ok(walked) => walked,
             Err(Stop::Visitor(error)) => return Err(error),
             Err(Stop::Storage(error)) => return Err(TxnError::from(error).into()),
         };
-        self.stored.check_snapshot(self.at)?;
-        let Some(next) = next else { return Ok(false) };
-        self.from = next;
-        Ok(true)
+        self.check()?;
+        Ok(walked)
+    }
+
+    fn check(&self) -> Result<(), TxnError> {
+        if let Some(scan) = &self.scan {
+            scan.0.interrupt.check()?;
+        }
+        self.stored.check_snapshot(self.at)
+    }
+
+    /// Whether all rows were read.
+    pub fn is_done(&self) -> bool {
+        self.from >= self.to
+    }
+
+    /// The cached segment that the next rows are, if there is one.
+    pub fn segment(&self) -> Option<Arc<Segment>> {
+        match self.stored.facts.cache.stretch((&self.from, &self.to), self.at) {
+            Stretch::Cached(segment) => Some(segment),
+            Stretch::Until(_) => None,
+        }
+    }
+
+    /// Moves behind what [`Self::segment`] gave. Its rows are visited if `visit` is given.
+    ///
+    /// # Errors
+    /// As [`Self::visit`].
+    pub fn pass<E: From<TxnError>>(
+        &mut self,
+        segment: &Segment,
+        visit: Option<&mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>>,
+    ) -> Result<(), E> {
+        if let Some(visit) = visit {
+            while let Some(next) = self.read((&self.from, segment.end()), usize::MAX, visit)?.next {
+                self.from = next;
+            }
+        }
+        self.from = segment.end().clone();
+        Ok(self.check()?)
+    }
+
+    /// Visits the next rows, up to the next cached segment at most, and returns them as a new segment if they can be one.
+    ///
+    /// # Errors
+    /// As [`Self::visit`].
+    pub fn visit_segment<E: From<TxnError>>(
+        &mut self,
+        count_max: usize,
+        visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
+    ) -> Result<Option<Arc<Segment>>, E> {
+        let facts = &self.stored.facts;
+        let ticket = facts.cache.ticket();
+        let to = match facts.cache.stretch((&self.from, &self.to), self.at) {
+            Stretch::Cached(segment) => segment.end().clone(),
+            Stretch::Until(to) => to,
+        };
+        let mut count = 0;
+        let walked = self.read((&self.from, &to), count_max, &mut |key, row| {
+            count += 1;
+            visit(key, row)
+        })?;
+        let is_current = !walked.has_newer && facts.clears.hidden_below(&[self.table], u64::MAX) <= self.at;
+        let is_worth_it = walked.next.is_some() || count >= SEGMENT_ROWS_MIN;
+        let from = std::mem::replace(&mut self.from, walked.next.unwrap_or(to));
+        let add = || facts.cache.add_segment(ticket, (&from, &self.from), self.at, count);
+        Ok((is_current && is_worth_it && from < self.from).then(add).flatten())
     }
 }
 
@@ -201,13 +288,13 @@ pub(crate) async fn shares(
     }))
 }
 
-/// All there is of ranges of a table, for a statement that neither locks what it reads nor has written anything.
+/// All there is of ranges of a table, for a statement that neither locks what it reads nor has written to it.
 async fn whole(
     inner: &Arc<Inner>,
     table: TableId,
     ranges: &[KeyRange],
 ) -> Result<Option<(Share, Arc<OpenScan>)>, TxnError> {
-    if inner.reads_under_locks() || !inner.usable()?.buffer.is_empty() {
+    if inner.reads_under_locks() || inner.usable()?.buffer.has_rows_of(table) {
         return Ok(None);
     }
     let at = inner.snapshot().await?;
@@ -283,10 +370,17 @@ async fn open_parts(
         };
         // All at once: some are asked of other nodes.
         let found = try_join_all(share.shards.iter().map(wanted)).await?;
-        let pieces = PARTS_MIN.div_ceil((share.ranges.len() * share.shards.len()).max(1));
+        let pieces = PARTS_MIN
+            .max(2 * *PROCESSORS)
+            .div_ceil((share.ranges.len() * share.shards.len()).max(1));
         for stored in found {
             let Some(stored) = stored else { return Ok(None) };
             let cuts = mvcc::cut_rows(&stored.view(), (from, to), pieces)?;
+            let mut cuts: Vec<Bytes> = cuts.iter().map(|cut| stored.facts.cache.align(cut)).collect();
+            // Segments may have changed between two of them.
+            cuts.retain(|cut| cut > from);
+            cuts.sort_unstable();
+            cuts.dedup();
             let ends = cuts.iter().chain([to]);
             parts.extend([from].into_iter().chain(&cuts).zip(ends).map(|(from, to)| ShardRows {
                 stored: stored.clone(),
@@ -324,6 +418,21 @@ impl Shares {
     pub async fn open(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
         let inner = &self.scan.0;
         open(&inner.node, inner.asker(), share, Some(&self.scan), SHARE_LAG_MAX).await
+    }
+}
+
+impl crate::Transaction {
+    /// As [`parts`](Self::parts) of a whole table, in key order; `None` also if it has several shards.
+    ///
+    /// # Errors
+    /// What waiting for writers below the snapshot reports.
+    pub async fn ordered_parts(&self, table: TableId) -> Result<Option<Vec<ShardRows>>, TxnError> {
+        if self.inner.node.placement.table(table).len() > 1 {
+            return Ok(None);
+        }
+        let parts = parts(&self.inner, table, &[KeyRange::default()]).await?;
+        // It may have been split meanwhile.
+        Ok(parts.filter(|parts| parts.windows(2).all(|pair| pair[0].to == pair[1].from)))
     }
 }
 

@@ -232,13 +232,10 @@ impl Gathering<'_> {
             is_delta,
         } = row;
         if version.len() > VERSION_BYTES_MAX {
-            return Err(TxnError::Limit(format!(
-                "row is too big: size {}, maximum size {VERSION_BYTES_MAX}",
-                version.len()
-            )));
+            return Err(too_big(version.len()));
         }
         let row_key = mvcc::row_key(table, &key).into();
-        let chain = self.chains.get(&(table, key)).filter(|_| is_delta);
+        let chain = is_delta.then(|| self.chains.get(&(table, key))).flatten();
         let fold = chain.is_some_and(|chain| consolidation(longer(*chain, version.len())) == Consolidation::Now);
         Ok(Write {
             key: row_key,
@@ -308,6 +305,12 @@ impl Gathering<'_> {
 
     /// Waits for what was sent ahead.
     async fn finish(mut self, expects: TableVersions) -> Result<Gathered, TxnError> {
+        // The rest of a large write goes ahead too, so that all of it gets into table files.
+        let is_large = |part: &Part| part.writes.staged.is_some() && part.bytes > STAGE_BYTES_MAX / 16;
+        let large = self.parts.iter().filter(|(_, part)| is_large(part));
+        for shard in large.map(|(shard, _)| *shard).collect::<Vec<_>>() {
+            self.stage(shard).await?;
+        }
         for part in self.parts.values_mut() {
             for awaited in part.in_flight.drain(..) {
                 awaited.await?;
@@ -342,11 +345,19 @@ pub(super) fn check_encodable(write: &crate::RowWrite) -> Result<(), TxnError> {
         crate::RowWrite::Change(operations) => operations.iter().map(super::buffer::operation_size).sum(),
         crate::RowWrite::Delete | crate::RowWrite::Move(_) => 0,
     };
-    if size > VERSION_BYTES_MAX && !storage::memory::heap::has_room(size.saturating_mul(4)) {
-        let message = format!("row is too big: size {size}, maximum size {VERSION_BYTES_MAX}");
-        return Err(TxnError::Limit(message));
+    check_encodable_size(size)
+}
+
+/// As [`check_encodable`], for values of so many bytes.
+pub(crate) fn check_encodable_size(size: usize) -> Result<(), TxnError> {
+    match size > VERSION_BYTES_MAX && !storage::memory::heap::has_room(size.saturating_mul(4)) {
+        true => Err(too_big(size)),
+        false => Ok(()),
     }
-    Ok(())
+}
+
+pub(crate) fn too_big(size: usize) -> TxnError {
+    TxnError::Limit(format!("row is too big: size {size}, maximum size {VERSION_BYTES_MAX}"))
 }
 
 /// Cuts writes into pieces of at most [`STAGE_BYTES_MAX`], or one row.

@@ -261,6 +261,11 @@ impl Transaction {
         scan::rows(self.inner.clone(), (table, Selection::default()), range, reverse, at)
     }
 
+    /// As [`scan_newest`](Self::scan_newest), of rows of which not everything is wanted.
+    pub fn scan_newest_selected(&self, table: TableId, selection: Selection, range: KeyRange) -> RowStream {
+        scan::rows(self.inner.clone(), (table, selection), range, false, scan::At::Newest)
+    }
+
     /// As [`scan_index`](Self::scan_index), but reads the newest committed state instead of the snapshot.
     pub fn scan_index_newest(&self, table: TableId, index: IndexId, global: bool, range: KeyRange) -> EntryStream {
         scan::entries(
@@ -570,7 +575,7 @@ impl Inner {
     }
 
     /// As [`Self::usable`], for a write that adds something to a table or does not.
-    fn writable(&self, added_to: Option<TableId>) -> Result<MutexGuard<'_, State>, TxnError> {
+    pub(crate) fn writable(&self, added_to: Option<TableId>) -> Result<MutexGuard<'_, State>, TxnError> {
         let state = self.usable()?;
         self.node.check_space(added_to)?;
         Ok(state)

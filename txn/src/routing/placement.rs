@@ -15,7 +15,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use smallvec::SmallVec;
 use tokio::sync::watch;
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::coordinator::interrupt::Interrupt;
 use crate::routing::shard_map::ShardMap;
@@ -39,10 +39,9 @@ const BIRTH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The token of a row's key, or of an index value.
 pub(crate) fn token(id: u32, key: &[u8]) -> u64 {
-    let mut hash = Xxh3::new();
-    hash.update(&id.to_be_bytes());
-    hash.update(key);
-    hash.digest()
+    let mut bytes = SmallVec::<[u8; 64]>::from_slice(&id.to_be_bytes());
+    bytes.extend_from_slice(key);
+    xxh3_64(&bytes)
 }
 
 /// The map from keys to shards.

@@ -1,6 +1,7 @@
 //! What the transaction layer promises, each promise by its name, on data directories of their own.
 
 mod basics;
+mod bulk;
 mod catching_up;
 mod concurrency;
 mod garbage;

@@ -20,7 +20,7 @@ use std::collections::{HashMap, HashSet};
 
 use parking_lot::{Mutex, MutexGuard};
 use planner::catalog::{Catalog, acl};
-use planner::counters::{DatabaseStatistics, StatementKey, StatementStatistics};
+use planner::counters::{DatabaseStatistics, RelationEvent, StatementKey, StatementStatistics};
 use planner::{SqlError, SqlResult};
 use storage::Datum;
 
@@ -33,6 +33,7 @@ pub use tally::{Progress, Tally};
 
 /// Counters of relations that are kept before those of dropped ones are looked for.
 const PURGE_SLACK: usize = 1024;
+const LONG_TRANSACTION_MICROS: i64 = 500_000;
 
 /// The statistics of a node.
 pub struct Statistics(Mutex<Totals>);
@@ -44,6 +45,8 @@ struct Totals {
     databases: HashMap<u32, DatabaseStatistics>,
     statements: StatementTable,
     load: Load,
+    /// Rows of each table that were written since this node last analyzed it. Nothing else resets them.
+    changed_rows: HashMap<u32, u64>,
     /// Databases and relations that the catalog lacked at the last purge, and that have had no event since.
     missing: HashSet<u32>,
     /// Entries made since the last purge, and entries that it kept.
@@ -59,6 +62,7 @@ impl Default for Statistics {
             databases: HashMap::new(),
             statements: StatementTable::new(started),
             load: Load::default(),
+            changed_rows: HashMap::new(),
             missing: HashSet::new(),
             new_count: 0,
             kept_count: 0,
@@ -89,6 +93,11 @@ impl Totals {
             self.new_count += usize::from(!database.relations.contains_key(&relation));
             database.relations.entry(relation).or_default().add(&events);
             database.counts.relations.add(&events);
+            let changes = [RelationEvent::Insert, RelationEvent::Update, RelationEvent::Delete];
+            let changed_count: u64 = changes.map(|event| events.get(event)).iter().sum();
+            if changed_count > 0 {
+                *self.changed_rows.entry(relation).or_default() += changed_count;
+            }
         }
         for (key, counts) in tally.statements.drain() {
             self.statements.add(key, counts);
@@ -107,7 +116,13 @@ impl Totals {
         let mut keeps = |id: u32, exists: bool| exists || (!before.contains(&id) && self.missing.insert(id));
         self.databases.retain(|id, database| {
             let relations = &mut database.relations;
-            relations.retain(|id, _| keeps(*id, catalog.relations.contains_key(id) || indexes.contains(id)));
+            relations.retain(|id, _| {
+                let is_kept = keeps(*id, catalog.relations.contains_key(id) || indexes.contains(id));
+                if !is_kept {
+                    self.changed_rows.remove(id);
+                }
+                is_kept
+            });
             keeps(*id, catalog.databases.contains_key(id))
         });
         (self.new_count, self.kept_count) = (0, catalog.relations.len() + indexes.len());
@@ -139,6 +154,38 @@ pub(super) fn of_database(registry: &Registry, database: u32) -> DatabaseStatist
     let totals = totals(registry);
     let found = totals.databases.get(&database).cloned();
     found.unwrap_or_else(|| totals.empty())
+}
+
+/// How many rows of each table were written since this node last analyzed it. A long transaction's are left for a later call,
+/// because ANALYZE would not see them yet.
+pub(crate) fn changed_rows(registry: &Registry) -> Vec<(u32, u64)> {
+    let (mut sessions, long_ago) = (registry.all(), now() - LONG_TRANSACTION_MICROS);
+    sessions.retain(|session| {
+        session
+            .activity
+            .lock()
+            .transaction_start
+            .is_none_or(|start| start > long_ago)
+    });
+    let mut totals = registry.statistics.0.lock();
+    sessions.iter().for_each(|session| totals.collect(session));
+    totals
+        .changed_rows
+        .iter()
+        .map(|(table, count)| (*table, *count))
+        .collect()
+}
+
+/// Starts the count of a table's changed rows again.
+pub(super) fn note_analyzed(registry: &Registry, table: u32) {
+    totals(registry).changed_rows.remove(&table);
+}
+
+/// Takes back [`note_analyzed`].
+pub(crate) fn restore_changed_rows(registry: &Registry, table: u32, count: u64) {
+    let mut totals = registry.statistics.0.lock();
+    let known = totals.changed_rows.entry(table).or_default();
+    *known = count.max(*known);
 }
 
 /// The rows of `pg_stat_statements`.
@@ -190,8 +237,6 @@ pub(super) fn reset(registry: &Registry, shared: &Shared, function: &str, args: 
 
 #[cfg(test)]
 mod tests {
-    use planner::counters::RelationEvent;
-
     use super::*;
 
     #[test]
@@ -201,7 +246,7 @@ mod tests {
         let (uncommitted, count) = (1, PURGE_SLACK as u32 + 1);
         for round in 1..=5 {
             for table in (round * count..(round + 1) * count).chain([uncommitted]) {
-                session.count_relation(table, RelationEvent::Insert);
+                session.count_relation(table, RelationEvent::Insert, 1);
             }
             totals.collect(&session);
             totals.maybe_purge(&Catalog::default());

@@ -122,10 +122,15 @@ impl Shared {
         }
     }
 
-    /// Counts an event of a table or index.
-    pub(in crate::session) fn count_relation(&self, relation: u32, event: RelationEvent) {
+    /// Counts events of a table or index.
+    pub(in crate::session) fn count_relation(&self, relation: u32, event: RelationEvent, count: u64) {
         if self.tracks_counts() {
-            self.tally.lock().relations.entry(relation).or_default().count(event);
+            self.tally
+                .lock()
+                .relations
+                .entry(relation)
+                .or_default()
+                .count(event, count);
         }
     }
 

@@ -127,6 +127,13 @@ pub struct Binary {
     pub(crate) types: [Type; 2],
 }
 
+impl Binary {
+    /// The function.
+    pub fn function(&self) -> &'static Function {
+        self.function
+    }
+}
+
 /// Integer arithmetic that needs no call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the compiled forms of `bound::ExprKind`")]

@@ -157,6 +157,9 @@ impl Ddl<'_> {
         let columns = table.live_columns().filter(|(_, column)| is_wanted(&column.name));
         let columns: Vec<u16> = columns.map(|(at, _)| at).collect();
         let family = self.catalog().family_of(table.id);
+        if names.is_empty() {
+            self.context.session.note_analyzed(table.id);
+        }
         let mut found = Vec::new();
         let mut row_count = 0;
         if family.len() > 1 {

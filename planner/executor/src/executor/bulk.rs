@@ -5,58 +5,93 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use storage::Datum;
+use txn::RowNumber;
 
 use super::Executor;
-use crate::bound::{ColumnId, Expr, ExprKind, Modify, ModifyKind, OutputColumn, Query, Rel};
+use crate::bound::{ColumnId, Modify, ModifyKind, OutputColumn, Query, Rel};
 use crate::catalog::Relation;
 use crate::modify::foreign_key::ForeignKeyQueue;
+use crate::modify::load::Load;
 use crate::modify::writer::Writer;
-use crate::modify::{self, TableProgram};
+use crate::modify::{self, ModifyPlan, TableProgram};
 use crate::statement::StatementContext;
 use crate::{SqlResult, stored};
 
+/// A COPY FROM between two of its batches.
+pub struct CopyIn {
+    /// An INSERT without rows, for the defaults and constraints.
+    modify: Modify,
+    plan: ModifyPlan,
+    /// Children whose parents have not come yet.
+    orphans: ForeignKeyQueue,
+    load: Load,
+}
+
+impl CopyIn {
+    /// The number of the row that the last error is about, if it is about one.
+    pub fn failed_row(&self) -> Option<u64> {
+        self.load.failed.map(|number| number.0)
+    }
+}
+
 impl Executor {
-    /// Inserts rows that COPY FROM decoded (values in the order of `columns`), with defaults and constraints as INSERT. Those whose
-    /// parents are not there yet are left in `orphans`, for [`Self::finish_copy`].
+    /// Begins a COPY FROM into some columns of a table.
+    ///
+    /// # Errors
+    /// What compiling the table's expressions raises.
+    pub fn begin_copy(self: &Arc<Self>, context: &StatementContext, table: u32, columns: &[u16]) -> SqlResult<CopyIn> {
+        let modify = self.insert_into(context, table, columns)?;
+        Ok(CopyIn {
+            plan: ModifyPlan::new(self, context, &modify, &self.scope(context))?,
+            modify,
+            orphans: ForeignKeyQueue::default(),
+            load: Load::default(),
+        })
+    }
+
+    /// Inserts decoded rows, with defaults and constraints as INSERT does. Each has a number for errors.
     ///
     /// # Errors
     /// As INSERT.
     pub fn copy_in<'a>(
         self: &'a Arc<Self>,
         context: &'a StatementContext,
-        table: u32,
-        columns: &'a [u16],
+        copy: &'a mut CopyIn,
         rows: Vec<Vec<Datum>>,
-        orphans: &'a mut ForeignKeyQueue,
+        numbers: Vec<RowNumber>,
     ) -> BoxFuture<'a, SqlResult<u64>> {
-        self.insert_copied(context, table, columns, rows, orphans).boxed()
+        let insert = async move {
+            let scope = self.scope(context);
+            let writes = &scope.runtime().writes;
+            writes.lock().orphans = Some(std::mem::take(&mut copy.orphans));
+            copy.load.numbers = numbers.into_iter();
+            let planned = (&copy.modify, &copy.plan);
+            let count = modify::run::insert_given(self, context, planned, &scope, rows, &mut copy.load).await?;
+            copy.orphans = writes.lock().orphans.take().unwrap_or_default();
+            Ok(count)
+        };
+        insert.boxed()
     }
 
     /// Ends a COPY FROM: by now all parents of its rows have to be there.
     ///
     /// # Errors
-    /// 23503, and what locks raise.
+    /// 23503, 23505, and what locks raise.
     pub fn finish_copy<'a>(
         &'a self,
         context: &'a StatementContext,
-        orphans: ForeignKeyQueue,
+        copy: &'a mut CopyIn,
     ) -> BoxFuture<'a, SqlResult<()>> {
         let finish = async move {
             let mut writer = Writer::new(self, context);
-            writer.queue_orphans(orphans);
+            writer.finish_load(&mut copy.load).await?;
+            writer.queue_orphans(std::mem::take(&mut copy.orphans));
             writer.finish().await
         };
         finish.boxed()
     }
 
-    async fn insert_copied(
-        self: &Arc<Self>,
-        context: &StatementContext,
-        table: u32,
-        columns: &[u16],
-        rows: Vec<Vec<Datum>>,
-        orphans: &mut ForeignKeyQueue,
-    ) -> SqlResult<u64> {
+    fn insert_into(&self, context: &StatementContext, table: u32, columns: &[u16]) -> SqlResult<Modify> {
         let relation = self.relation(context, table)?;
         let output = |at: &u16| OutputColumn {
             id: ColumnId(u32::from(*at)),
@@ -64,15 +99,6 @@ impl Executor {
             ty: relation.columns[*at as usize].ty,
         };
         let outputs: Vec<OutputColumn> = columns.iter().map(output).collect();
-        let literal = |(value, at): (Datum, &u16)| Expr {
-            kind: ExprKind::Literal(value),
-            ty: relation.columns[*at as usize].ty,
-            position: None,
-        };
-        let rows = rows
-            .into_iter()
-            .map(|row| row.into_iter().zip(columns).map(literal).collect())
-            .collect();
         let mut defaults = Vec::new();
         for (at, column) in relation
             .live_columns()
@@ -82,13 +108,13 @@ impl Executor {
                 defaults.push((at, stored::default(&context.catalog, &*context.session, text, column)?));
             }
         }
-        let modify = Modify {
+        Ok(Modify {
             table: relation.clone(),
             alias: relation.name.clone(),
             kind: ModifyKind::Insert {
                 source: Query {
                     rel: Rel::Values {
-                        rows,
+                        rows: Vec::new(),
                         columns: outputs.clone(),
                     },
                     columns: outputs,
@@ -103,13 +129,7 @@ impl Executor {
             table_oid: None,
             xmax: None,
             source_oid: None,
-        };
-        let scope = self.scope(context);
-        let writes = &scope.runtime().writes;
-        writes.lock().orphans = Some(std::mem::take(orphans));
-        let count = modify::run(self, context, &modify, &scope).await?.count;
-        *orphans = writes.lock().orphans.take().unwrap_or_default();
-        Ok(count)
+        })
     }
 
     /// Fills a new table from a query (CREATE TABLE AS).
@@ -125,14 +145,16 @@ impl Executor {
             &*context.session,
             &Arc::new(table.clone()),
         )?);
-        let mut writer = Writer::new(self, context);
+        let (mut writer, mut load) = (Writer::new(self, context), Load::default());
         let mut count = 0;
         let mut rows = self.scope(context).run(rel, columns)?;
         while let Some(batch) = rows.next().await {
-            let rows: Vec<_> = batch?.into_iter().map(|row| (program.clone(), row)).collect();
+            let numbered = |row| (load.next_number(), program.clone(), row);
+            let rows: Vec<_> = batch?.into_iter().map(numbered).collect();
             count += rows.len() as u64;
-            writer.insert_all(rows).await?;
+            writer.load(&mut load, rows).await?;
         }
+        writer.finish_load(&mut load).await?;
         Ok(count)
     }
 }

@@ -3,6 +3,8 @@
 mod bulk;
 mod run;
 
+pub use bulk::CopyIn;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -240,6 +242,11 @@ impl Executor {
 
     pub(crate) async fn allocate_row_id(&self) -> SqlResult<i64> {
         self.row_ids.next(&self.node, 1).await
+    }
+
+    /// Several of them: at least one, and `count_max` at most.
+    pub(crate) async fn allocate_row_ids(&self, count_max: u32) -> SqlResult<std::ops::Range<i64>> {
+        self.row_ids.take(&self.node, 1, count_max).await
     }
 }
 

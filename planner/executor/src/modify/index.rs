@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use storage::Datum;
-use storage::key::{KeyOrder, encode_columns};
+use storage::key::{KeyOrder, check_size, encode_column, encode_columns};
 
 use crate::catalog::Index;
 use crate::eval::EvalContext;
-use crate::modify::program::IndexProgram;
+use crate::modify::program::{IndexProgram, TableProgram};
 use crate::{SqlError, SqlResult};
 
 pub use planner_binder::key_values::as_key;
@@ -46,6 +46,47 @@ pub fn entry(index: &IndexProgram, row: &[Datum], context: &EvalContext<'_>) -> 
         values,
         is_distinct,
     }))
+}
+
+/// As [`entry`], but replaces the content of `out` by the encoded value, and returns only whether the entry is distinct.
+///
+/// # Errors
+/// As [`entry`].
+pub fn write_entry(
+    out: &mut Vec<u8>,
+    index: &IndexProgram,
+    row: &[Datum],
+    context: &EvalContext<'_>,
+) -> SqlResult<Option<bool>> {
+    if let Some(predicate) = &index.predicate
+        && !matches!(predicate.program.eval(row, context)?, Datum::Bool(true))
+    {
+        return Ok(None);
+    }
+    out.clear();
+    let mut has_null = false;
+    for (program, key) in index.keys.iter().zip(&index.index.keys) {
+        let value = program.program.eval(row, context)?;
+        has_null |= value.is_null();
+        encode_column(out, &as_key(&value, key.ty), crate::relational::bounds::order_of(key));
+    }
+    check_size(out)?;
+    Ok(Some(has_null && !index.index.nulls_not_distinct))
+}
+
+/// Appends the primary key of a row to an empty `out`.
+///
+/// # Errors
+/// 54000 for a key that is too long.
+pub fn write_primary_key(out: &mut Vec<u8>, program: &TableProgram, row: &[Datum]) -> SqlResult<()> {
+    for at in program.primary_key.iter().map(|at| usize::from(*at)) {
+        encode_column(
+            out,
+            &as_key(&row[at], program.table.columns[at].ty),
+            KeyOrder::default(),
+        );
+    }
+    Ok(check_size(out)?)
 }
 
 /// Encodes values of an index's leading keys.

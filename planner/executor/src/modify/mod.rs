@@ -17,6 +17,7 @@ mod documents;
 mod footprint;
 pub mod foreign_key;
 pub mod index;
+pub(crate) mod load;
 mod merge;
 pub mod parts;
 pub mod plan;

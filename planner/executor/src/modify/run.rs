@@ -11,6 +11,7 @@ use txn::{Isolation, Key, Mode, RowPart};
 
 use super::derive::{self, Target};
 use super::footprint::{self, Derived, Extent};
+use super::load::Load;
 use super::parts;
 use super::plan::{ChangePlace, InsertPlace, InsertSource, KindPlan, ModifyPlan};
 use super::program::TableProgram;
@@ -64,21 +65,7 @@ pub async fn run_plan(
     plan: &ModifyPlan,
     scope: &QueryScope,
 ) -> SqlResult<Outcome> {
-    plan.program.keep_closed(&context.transaction);
-    let mut runner = Runner {
-        context,
-        modify,
-        plan,
-        scope,
-        program: plan.program.clone(),
-        row_columns: modify.row_columns.as_slice().into(),
-        partition_columns: Vec::new(),
-        writer: Writer::of_part(executor, context, scope.runtime().writes.clone()),
-        outcome: Outcome {
-            count: 0,
-            returning: Vec::new(),
-        },
-    };
+    let mut runner = Runner::new(executor, context, (modify, plan), scope);
     match &plan.kind {
         KindPlan::Insert {
             source,
@@ -105,6 +92,33 @@ pub async fn run_plan(
     }
     runner.writer.finish().await?;
     Ok(runner.outcome)
+}
+
+/// Runs an INSERT for rows that the caller has, as a part of a load.
+///
+/// # Errors
+/// As [`run_plan`].
+pub(crate) async fn insert_given(
+    executor: &Executor,
+    context: &StatementContext,
+    (modify, plan): (&Modify, &ModifyPlan),
+    scope: &QueryScope,
+    rows: Vec<Vec<Datum>>,
+    load: &mut Load,
+) -> SqlResult<u64> {
+    let KindPlan::Insert {
+        source,
+        defaults,
+        places,
+    } = &plan.kind
+    else {
+        unreachable!("rows are given to an INSERT");
+    };
+    let mut runner = Runner::new(executor, context, (modify, plan), scope);
+    let mut insert = runner.begin_insert(source, defaults, places).await?;
+    runner.load_rows(rows, &mut insert, load).await?;
+    runner.writer.finish().await?;
+    Ok(runner.outcome.count)
 }
 
 /// Looks at what the parts of a statement under WITH have left to its end.
@@ -142,6 +156,29 @@ struct Changes<'a> {
 }
 
 impl<'a> Runner<'a> {
+    fn new(
+        executor: &'a Executor,
+        context: &'a StatementContext,
+        (modify, plan): (&'a Modify, &'a ModifyPlan),
+        scope: &'a QueryScope,
+    ) -> Self {
+        plan.program.keep_closed(&context.transaction);
+        Runner {
+            context,
+            modify,
+            plan,
+            scope,
+            program: plan.program.clone(),
+            row_columns: modify.row_columns.as_slice().into(),
+            partition_columns: Vec::new(),
+            writer: Writer::of_part(executor, context, scope.runtime().writes.clone()),
+            outcome: Outcome {
+                count: 0,
+                returning: Vec::new(),
+            },
+        }
+    }
+
     fn returning(&self, compiled: Option<&CompiledExprs>) -> Option<RowEvaluator> {
         compiled.map(|compiled| compiled.evaluator(self.scope))
     }
@@ -181,13 +218,13 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    async fn insert(
+    async fn begin_insert(
         &mut self,
         source: &InsertSource,
         defaults: &CompiledExprs,
         places: &'a Mutex<AHashMap<u32, Arc<InsertPlace>>>,
-    ) -> SqlResult<()> {
-        let mut insert = Inserting {
+    ) -> SqlResult<Inserting<'a>> {
+        let insert = Inserting {
             defaults: defaults.evaluator(self.scope),
             returning: self.returning(self.plan.returning.as_ref()),
             places,
@@ -195,6 +232,21 @@ impl<'a> Runner<'a> {
         if self.reads_to_insert(source, defaults) {
             self.context.transaction.draw_snapshot().await?;
         }
+        Ok(insert)
+    }
+
+    async fn insert(
+        &mut self,
+        source: &InsertSource,
+        defaults: &CompiledExprs,
+        places: &'a Mutex<AHashMap<u32, Arc<InsertPlace>>>,
+    ) -> SqlResult<()> {
+        let mut insert = self.begin_insert(source, defaults, places).await?;
+        let mut load = match self.writer.writes.lock().is_in_parts() {
+            // The other parts have yet to read, and must not see these rows.
+            true => Load::unsorted(),
+            false => Load::default(),
+        };
         match source {
             InsertSource::Values(compiled) => {
                 let mut values = compiled.evaluator(self.scope);
@@ -216,19 +268,23 @@ impl<'a> Runner<'a> {
                     }
                     batch.push(row);
                     if batch.len() == BATCH_ROWS {
-                        self.insert_rows(std::mem::take(&mut batch), &mut insert).await?;
+                        self.insert_rows(std::mem::take(&mut batch), &mut insert, &mut load)
+                            .await?;
                     }
                 }
-                self.insert_rows(batch, &mut insert).await?;
+                self.insert_rows(batch, &mut insert, &mut load).await?;
             }
             InsertSource::Query(plan) => {
                 let mut rows = self.scope.run_plan(plan)?;
                 while let Some(batch) = rows.next().await {
-                    self.insert_rows(batch?, &mut insert).await?;
+                    self.insert_rows(batch?, &mut insert, &mut load).await?;
                 }
             }
         }
-        Ok(())
+        match load.is_sorting() {
+            true => Box::pin(self.writer.finish_load(&mut load)).await,
+            false => Ok(()),
+        }
     }
 
     /// Whether an INSERT may look at other rows than those that its constraints name.
@@ -238,30 +294,40 @@ impl<'a> Runner<'a> {
         !is_computed || !is_plain || defaults.has_subquery() || looks_up(self.plan.returning.as_ref())
     }
 
-    async fn insert_rows(&mut self, rows: Vec<Vec<Datum>>, insert: &mut Inserting<'_>) -> SqlResult<()> {
+    async fn insert_rows(
+        &mut self,
+        rows: Vec<Vec<Datum>>,
+        insert: &mut Inserting<'_>,
+        load: &mut Load,
+    ) -> SqlResult<()> {
         let is_plain =
             matches!(&self.modify.kind, ModifyKind::Insert { on_conflict: None, .. }) && insert.returning.is_none();
-        if !is_plain || rows.len() < TOGETHER_ROWS_MIN {
+        if !is_plain || (rows.len() < TOGETHER_ROWS_MIN && !load.is_sorting()) {
             for values in rows {
                 self.insert_row(values, insert).await?;
             }
             return Ok(());
         }
+        Box::pin(self.load_rows(rows, insert, load)).await
+    }
+
+    async fn load_rows(&mut self, rows: Vec<Vec<Datum>>, insert: &mut Inserting<'_>, load: &mut Load) -> SqlResult<()> {
         let (mut new, mut failure) = (Vec::with_capacity(rows.len()), None);
         for values in rows {
+            let number = load.next_number();
             match self.new_row(values, insert).await {
-                Ok(row) => new.push((self.program.clone(), row)),
+                Ok(row) => new.push((number, self.program.clone(), row)),
                 Err(error) => {
-                    failure = Some(error);
+                    failure = Some((number, error));
                     break;
                 }
             }
         }
-        let count = new.len() as u64;
+        self.outcome.count += new.len() as u64;
         // What is wrong with rows before it is said first.
-        self.writer.insert_all(new).await?;
-        self.outcome.count += count;
-        failure.map_or(Ok(()), Err)
+        self.writer.load(load, new).await?;
+        load.failed = failure.as_ref().map(|(number, _)| *number);
+        failure.map_or(Ok(()), |(_, error)| Err(error))
     }
 
     /// A new row, complete, as its table has it.
@@ -269,9 +335,12 @@ impl<'a> Runner<'a> {
         let ModifyKind::Insert { targets, defaults, .. } = &self.modify.kind else {
             return Ok(values);
         };
-        let mut row = vec![Datum::Null; self.plan.program.table.columns.len()];
-        for (at, value) in targets.iter().zip(values) {
-            row[*at as usize] = value;
+        let (mut row, width) = (values, self.plan.program.table.columns.len());
+        if row.len() != width || !targets.iter().map(|at| usize::from(*at)).eq(0..width) {
+            let values = std::mem::replace(&mut row, vec![Datum::Null; width]);
+            for (at, value) in targets.iter().zip(values) {
+                row[*at as usize] = value;
+            }
         }
         for (i, (at, _)) in defaults.iter().enumerate() {
             row[*at as usize] = insert.defaults.eval(i, &[]).await?;

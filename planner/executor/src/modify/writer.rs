@@ -8,19 +8,19 @@
 //!  - W4 A statement changes a row once, whichever of the parts it has under WITH comes first: they share what they know
 //!    (`StatementWrites`), because none of them reads what another has written.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
+use ahash::AHashMap as HashMap;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use storage::key::{KeyOrder, encode_columns};
 use storage::{Action, Datum, Path, PathOp, Row};
-use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowPart, RowWrite};
+use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowNumber, RowPart, RowWrite};
 
 use super::delta::operations;
 use super::foreign_key::ForeignKeyQueue;
-use super::index::{self, Entry, as_key};
+use super::index::{self, Entry};
 use super::program::TableProgram;
 use super::violation;
 use crate::Executor;
@@ -57,7 +57,7 @@ pub struct Change<'a> {
 }
 
 /// A new row on its way.
-struct NewRow {
+pub(super) struct NewRow {
     program: Arc<TableProgram>,
     key: Key,
     row: Row,
@@ -127,6 +127,11 @@ pub(crate) struct StatementWrites {
 }
 
 impl StatementWrites {
+    /// Whether the parts under a WITH are being run.
+    pub(super) fn is_in_parts(&self) -> bool {
+        self.depth > 0
+    }
+
     /// The parts under a WITH are run from now on.
     pub(crate) fn begin_parts(&mut self) {
         self.depth += 1;
@@ -259,27 +264,33 @@ impl<'a> Writer<'a> {
         self.insert_locked(new, arbiters).await
     }
 
-    /// Writes many new rows, each with the program of its table: all are locked together, and what is to be known of them is asked
-    /// at once. It is another node that answers for most of them.
-    ///
-    /// # Errors
-    /// As [`Self::insert`].
-    pub async fn insert_all(&mut self, rows: Vec<(Arc<TableProgram>, Row)>) -> SqlResult<()> {
-        let mut new = Vec::with_capacity(rows.len());
-        for (program, row) in rows {
-            let key = self.row_key(&program, &row).await?;
-            new.push(self.new_row(program, key, row)?);
+    /// Writes many new rows: all are locked together, and what is to be known of them is asked at once. It is another node that
+    /// answers for most of them. `failed` is set to the row that an error is about.
+    pub(super) async fn insert_together(
+        &mut self,
+        rows: Vec<(RowNumber, NewRow)>,
+        failed: &mut Option<RowNumber>,
+    ) -> SqlResult<()> {
+        if rows.is_empty() {
+            return Ok(());
         }
-        self.lock(new.iter().flat_map(NewRow::locks).collect()).await?;
-        self.ahead = self.look_ahead(&new).await?;
-        for row in new {
+        self.lock(rows.iter().flat_map(|(_, row)| row.locks()).collect())
+            .await?;
+        self.ahead = self.look_ahead(&rows).await?;
+        for (number, row) in rows {
+            *failed = Some(number);
             self.insert_locked(row, Arbiters::None).await?;
         }
-        self.ahead = Ahead::default();
+        (self.ahead, *failed) = (Ahead::default(), None);
         Ok(())
     }
 
-    fn new_row(&self, program: Arc<TableProgram>, key: Key, row: Row) -> SqlResult<NewRow> {
+    pub(super) async fn keyed_row(&self, program: Arc<TableProgram>, row: Row) -> SqlResult<NewRow> {
+        let key = self.row_key(&program, &row).await?;
+        self.new_row(program, key, row)
+    }
+
+    pub(super) fn new_row(&self, program: Arc<TableProgram>, key: Key, row: Row) -> SqlResult<NewRow> {
         let entries = self.entries(&program, &row)?.into_iter().map(|(_, entry)| entry);
         Ok(NewRow {
             key,
@@ -289,9 +300,9 @@ impl<'a> Writer<'a> {
         })
     }
 
-    async fn look_ahead(&self, rows: &[NewRow]) -> SqlResult<Ahead> {
+    async fn look_ahead(&self, rows: &[(RowNumber, NewRow)]) -> SqlResult<Ahead> {
         let (mut keys, mut values) = (Vec::new(), Vec::new());
-        for new in rows {
+        for (_, new) in rows {
             let table = new.program.table.id;
             if !new.program.primary_key.is_empty() {
                 keys.push((table, new.key.clone()));
@@ -663,7 +674,7 @@ impl<'a> Writer<'a> {
             .write_index(table, index.id, index.unique, &entry.value, key, present)?)
     }
 
-    fn unique_violation<'v>(
+    pub(super) fn unique_violation<'v>(
         &self,
         table: &Relation,
         index: &Index,
@@ -702,17 +713,9 @@ impl Arbiters<'_> {
 /// # Errors
 /// 54000 for a key that is too long.
 pub fn primary_key(program: &TableProgram, row: &[Datum]) -> SqlResult<Key> {
-    let values: Vec<_> = program
-        .primary_key
-        .iter()
-        .map(|at| (&row[usize::from(*at)], &program.table.columns[usize::from(*at)]))
-        .map(|(value, column)| as_key(value, column.ty))
-        .collect();
-    let orders = vec![KeyOrder::default(); values.len()];
-    Ok(Bytes::from(encode_columns(
-        values.iter().map(|value| &**value),
-        &orders,
-    )?))
+    let mut key = Vec::with_capacity(16 * program.primary_key.len());
+    index::write_primary_key(&mut key, program, row)?;
+    Ok(key.into())
 }
 
 /// The key that a row which went to another partition is said to have moved to: that of NULL, which no row has.

@@ -20,6 +20,10 @@ pub(crate) const LOOKUP_COST: f64 = 30.0;
 /// Left rows for which a join looks up the right ones, whatever the estimates say.
 const LOOKUP_ROWS_MIN: f64 = 256.0;
 
+/// Groups are many from this number on, unless each has this many rows.
+const MANY_GROUPS_MIN: f64 = 5000.0;
+const GROUP_ROWS_MIN: f64 = 20.0;
+
 /// A LIMIT whose value is not known.
 const UNKNOWN_LIMIT: f64 = 10.0;
 
@@ -99,6 +103,14 @@ impl Estimator<'_> {
     pub(crate) fn group_count<'e>(&self, rows: f64, keys: impl Iterator<Item = &'e Expr>) -> f64 {
         let distinct: Option<f64> = keys.map(|key| self.origin(key).and_then(Origin::distinct)).product();
         distinct.unwrap_or(rows / 5.0).min(rows).max(1.0)
+    }
+
+    /// Whether the groups of a relation are known to be many, and small.
+    pub(crate) fn has_many_groups<'e>(&self, input: &Rel, keys: impl Iterator<Item = &'e Expr>) -> bool {
+        let known: f64 = keys
+            .filter_map(|key| self.origin(key).and_then(Origin::distinct))
+            .product();
+        known > MANY_GROUPS_MIN && known * GROUP_ROWS_MIN > self.rows(input)
     }
 
     /// Rows that LIMIT and OFFSET take from their input.

@@ -109,8 +109,11 @@ fn next_step(before: Step, set: Set, (leaf, input): (usize, &Input), links: &[Li
     } else if links().any(|link| link.has_equality) {
         // Hashing a row costs twice as much as probing with one.
         (input.read_cost + left + right + left.min(right), left < right)
-    } else {
+    } else if links().next().is_some() {
         (input.read_cost + left * right, false)
+    } else {
+        // A product multiplies the errors of estimates, and only the row engine computes it.
+        (input.read_cost + left * right * LOOKUP_COST, false)
     };
     Step {
         leaf,

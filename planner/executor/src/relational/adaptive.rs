@@ -1,4 +1,4 @@
-//! Plans that either engine can run. The columnar engine decides which one does, once it has seen the first rows.
+//! Plans that either engine can run. The columnar engine decides which one does.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,10 +22,35 @@ use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
 use crate::{SqlResult, Type};
 
+/// Rows of a scan from which it is read as columns.
+pub const COLUMNAR_ROWS_MIN: usize = 8192;
+
+/// The estimated cost of a plan in each engine, in nanoseconds, with all tables in the column cache.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EngineCosts {
+    /// In the row engine.
+    pub rows: f64,
+    /// In the columnar engine.
+    pub columns: f64,
+    /// Rows that only the columnar engine reads, because the row engine looks up what it needs of them.
+    pub avoided_rows: f64,
+    /// Rows of the largest table scan.
+    pub(crate) largest_scan: f64,
+}
+
 /// The columnar engine, as the row engine calls it.
 pub trait ColumnarEngine: Sync {
     /// Starts a run of a plan. The operator may run the row plan instead, if the inputs turn out to be small.
     fn open(&self, plan: Arc<AdaptivePlan>, runtime: &Arc<Runtime>, frame: &Frame) -> Box<dyn Operator>;
+
+    /// Runs a scan over these parts, one after the other, through the column cache.
+    fn scan(
+        &self,
+        plan: Arc<ScanPlan>,
+        parts: Vec<txn::ShardRows>,
+        runtime: &Arc<Runtime>,
+        frame: &Frame,
+    ) -> Box<dyn Operator>;
 }
 
 /// A plan that both engines can run.
@@ -36,11 +61,18 @@ pub struct AdaptivePlan {
     pub measure: Option<Arc<Measure>>,
     /// Types of the statement's columns.
     pub types: Arc<ColumnTypes>,
+    /// What it costs, if statistics tell.
+    pub costs: Option<EngineCosts>,
 }
 
 impl AdaptivePlan {
     /// Lets a plan choose its engine when it runs; a plan that only rows can compute stays what it is.
-    pub fn wrap(rows: Arc<dyn Plan>, types: &Arc<ColumnTypes>, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
+    pub fn wrap(
+        rows: Arc<dyn Plan>,
+        types: &Arc<ColumnTypes>,
+        costs: Option<EngineCosts>,
+        measure: Option<Arc<Measure>>,
+    ) -> Arc<dyn Plan> {
         let mut scans = Vec::new();
         collect_scans(&rows, None, &mut scans);
         if !is_columnar(&*rows) || scans.is_empty() {
@@ -50,6 +82,7 @@ impl AdaptivePlan {
             rows,
             measure,
             types: types.clone(),
+            costs,
         })
     }
 }

@@ -152,7 +152,7 @@ impl<'a> Narrowed<'a> {
 }
 
 /// How an index orders the bytes of a key.
-pub(super) fn order_of(key: &IndexKey) -> KeyOrder {
+pub(crate) fn order_of(key: &IndexKey) -> KeyOrder {
     KeyOrder {
         descending: key.descending,
         nulls_first: key.nulls_first,

@@ -19,7 +19,11 @@ pub trait RowSource: Send + Sync {
     async fn parts(&self, _: TableId, _: &[KeyRange]) -> SqlResult<Option<Vec<ShardRows>>> {
         Ok(None)
     }
-    /// The same, divided among the nodes that lead the shards; `None` also if there are no others.
+    /// All rows of a table in parts that follow each other in key order; `None` also if it has several shards.
+    async fn ordered_parts(&self, _: TableId) -> SqlResult<Option<Vec<ShardRows>>> {
+        Ok(None)
+    }
+    /// As [`parts`](Self::parts), divided among the nodes that lead the shards; `None` also if there are no others.
     async fn shares(&self, _: TableId, _: &[KeyRange]) -> SqlResult<Option<Shares>> {
         Ok(None)
     }
@@ -78,6 +82,10 @@ impl RowSource for TransactionSource {
 
     async fn parts(&self, table: TableId, ranges: &[KeyRange]) -> SqlResult<Option<Vec<ShardRows>>> {
         Ok(self.context.transaction.parts(table, ranges).await?)
+    }
+
+    async fn ordered_parts(&self, table: TableId) -> SqlResult<Option<Vec<ShardRows>>> {
+        Ok(self.context.transaction.ordered_parts(table).await?)
     }
 
     async fn shares(&self, table: TableId, ranges: &[KeyRange]) -> SqlResult<Option<Shares>> {

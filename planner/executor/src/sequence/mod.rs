@@ -304,6 +304,11 @@ impl Counter {
 
     /// The next value, `first` or above.
     pub(crate) async fn next(&self, node: &Node, first: i64) -> SqlResult<i64> {
+        Ok(self.take(node, first, 1).await?.start)
+    }
+
+    /// The next values: at least one, and `count_max` at most.
+    pub(crate) async fn take(&self, node: &Node, first: i64, count_max: u32) -> SqlResult<std::ops::Range<i64>> {
         let mut reserved = self.reserved.lock().await;
         if reserved.0 == reserved.1 {
             let start = Mutex::new(first);
@@ -321,8 +326,9 @@ impl Counter {
             let start = start.into_inner();
             *reserved = (start, start + i64::from(self.block));
         }
-        reserved.0 += 1;
-        Ok(reserved.0 - 1)
+        let start = reserved.0;
+        reserved.0 = reserved.1.min(start + i64::from(count_max));
+        Ok(start..reserved.0)
     }
 }
 

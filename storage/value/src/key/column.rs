@@ -69,11 +69,20 @@ pub fn encode_columns<'a>(values: impl IntoIterator<Item = &'a Datum>, orders: &
     for (index, value) in values.into_iter().enumerate() {
         encode_column(&mut out, value, orders.get(index).copied().unwrap_or_default());
     }
-    if out.len() > super::KEY_BYTES_MAX {
-        let message = format!("index row size {} exceeds maximum {}", out.len(), super::KEY_BYTES_MAX);
+    check_size(&out)?;
+    Ok(out)
+}
+
+/// Checks encoded columns against [`KEY_BYTES_MAX`](super::KEY_BYTES_MAX).
+///
+/// # Errors
+/// [`StorageError::Limit`]
+pub fn check_size(key: &[u8]) -> StorageResult<()> {
+    if key.len() > super::KEY_BYTES_MAX {
+        let message = format!("index row size {} exceeds maximum {}", key.len(), super::KEY_BYTES_MAX);
         return Err(StorageError::Limit(message));
     }
-    Ok(out)
+    Ok(())
 }
 
 /// Decodes every column of a key part.

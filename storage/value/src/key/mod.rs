@@ -17,7 +17,9 @@
 mod column;
 mod layout;
 
-pub use column::{KeyOrder, decode_columns, encode_column, encode_columns, read_bytes, read_column, write_bytes};
+pub use column::{
+    KeyOrder, check_size, decode_columns, encode_column, encode_columns, read_bytes, read_column, write_bytes,
+};
 pub use layout::{
     IndexKey, RowKey, SPACE_INDEX, SPACE_ROW, index_key, index_prefix, index_value_prefix, parse_index_key,
     parse_row_key, prefix_end, row_key, row_prefix, row_versions_prefix, table_prefix,

@@ -94,9 +94,13 @@ pub fn allocated() -> usize {
     usize::try_from(ALLOCATED.load(Ordering::Relaxed)).unwrap_or(0)
 }
 
-/// Whether the heap could grow by so many bytes within the budget.
+/// Whether the heap could grow by so many bytes within the budget. The caches are emptied if that makes the room.
 pub fn has_room(bytes: usize) -> bool {
-    allocated().saturating_add(bytes) <= limits().heap
+    let lacking = || allocated().saturating_add(bytes).saturating_sub(limits().heap);
+    match lacking() {
+        0 => true,
+        bytes => super::caches::give_up(bytes) && lacking() == 0,
+    }
 }
 
 /// Room on the heap that other admissions cannot count on until this is dropped.

@@ -5,7 +5,8 @@
 //!          ├─ memtables    1/16, twice          those being flushed count on top
 //!          ├─ headroom     1/4                  stacks, fragmentation, overshoot between two checks
 //!          └─ heap         the rest ─┬─ pool  3/4   grants: operators, write buffers, locks
-//!                                    └─ values, batches, plans, sessions, messages
+//!                                    └─ values, batches, plans, sessions, messages;
+//!                                       [`caches`] in what is free
 //! ```
 //! Whoever holds memory in proportion to its input asks for a [`Grant`] from the pool, and spills or fails when it is
 //! refused. Grants are estimates, so the allocator also [counts](heap) the real heap: statements stop when that is
@@ -17,6 +18,7 @@
 //!
 //! The budget is global because the allocator is. Nodes that share a process, as in tests, share it too.
 
+pub mod caches;
 mod grant;
 pub mod heap;
 
@@ -47,6 +49,10 @@ pub struct Limits {
     pub heap: usize,
     /// The part of the heap that is given out in grants.
     pub pool: usize,
+    /// The most that cached rows take of the heap.
+    pub row_cache: usize,
+    /// The same for cached columns.
+    pub column_cache: usize,
 }
 
 impl Limits {
@@ -60,6 +66,8 @@ impl Limits {
             memtables,
             heap,
             pool: heap / 4 * 3,
+            row_cache: heap / 16,
+            column_cache: heap / 4,
         }
     }
 }

@@ -67,9 +67,18 @@ impl Version {
 
     /// Encodes a whole row without taking it over.
     pub fn encode_full(row: &[crate::Datum]) -> Vec<u8> {
-        let mut out = vec![KIND_FULL];
-        encode_row(&mut out, row);
-        seal(out)
+        let mut out = Vec::with_capacity(16 + 16 * row.len());
+        Self::write_full(&mut out, row);
+        out
+    }
+
+    /// Appends what [`Self::encode_full`] returns.
+    pub fn write_full(out: &mut Vec<u8>, row: &[crate::Datum]) {
+        let start = out.len();
+        out.push(KIND_FULL);
+        encode_row(out, row);
+        let checksum = crc32fast::hash(&out[start..]);
+        out.extend_from_slice(&checksum.to_le_bytes());
     }
 
     /// Encodes path operations without taking them over.

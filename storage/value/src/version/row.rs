@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::value::{JSONB, read_value, write_value};
 use super::{read_varint, write_varint};
@@ -11,25 +12,33 @@ use crate::{Datum, Row, StorageError, StorageResult};
 /// Appends a row: count, width of offsets, tags, end offsets, values.
 pub fn encode_row(out: &mut Vec<u8>, row: &[Datum]) {
     write_varint(out, row.len() as u64);
-    let mut tags = Vec::with_capacity(row.len());
-    let mut ends = Vec::with_capacity(row.len());
-    let mut values = Vec::with_capacity(row.len() * 8);
-    for value in row {
-        tags.push(write_value(&mut values, value));
-        ends.push(values.len() as u64);
+    // The values are written behind a header with offsets of one byte, and moved if the offsets turn out wider.
+    let (header, mut ends) = (out.len(), SmallVec::<[usize; 32]>::with_capacity(row.len()));
+    let (table, values) = (header + 1 + row.len(), header + 1 + 2 * row.len());
+    out.resize(values, 0);
+    for (index, value) in row.iter().enumerate() {
+        out[header + 1 + index] = write_value(out, value);
+        ends.push(out.len() - values);
     }
-    let width: u8 = match values.len() {
+    let end = out.len();
+    let width = match end - values {
         0..=0xFF => 1,
         0x100..=0xFFFF => 2,
         0x1_0000..=0xFFFF_FFFF => 4,
         _ => 8,
     };
-    out.push(width);
-    out.extend_from_slice(&tags);
-    for end in ends {
-        out.extend_from_slice(&end.to_le_bytes()[..usize::from(width)]);
+    out[header] = width as u8;
+    if width > 1 {
+        out.reserve_exact((width - 1) * row.len() + super::CHECKSUM_SIZE);
+        out.resize(end + (width - 1) * row.len(), 0);
+        out.copy_within(values..end, table + width * row.len());
     }
-    out.extend_from_slice(&values);
+    for (place, end) in out[table..].chunks_exact_mut(width).zip(ends) {
+        place
+            .iter_mut()
+            .zip((end as u64).to_le_bytes())
+            .for_each(|(place, byte)| *place = byte);
+    }
 }
 
 /// Decodes a whole row, which must be all of `bytes`.
@@ -91,9 +100,11 @@ impl Layout {
 
     fn end(&self, bytes: &[u8], index: usize) -> usize {
         let at = self.tags + self.count + index * self.width;
-        let mut wide = [0; 8];
-        wide[..self.width].copy_from_slice(&bytes[at..at + self.width]);
-        u64::from_le_bytes(wide) as usize
+        match bytes[at..at + self.width] {
+            [end] => usize::from(end),
+            [low, high] => usize::from(u16::from_le_bytes([low, high])),
+            ref wide => wide.iter().rev().fold(0, |end, byte| end << 8 | usize::from(*byte)),
+        }
     }
 }
 

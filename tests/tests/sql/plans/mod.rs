@@ -6,7 +6,7 @@ mod rows_read;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// The rows of a simple query, as text.
-async fn rows(client: &Client, sql: &str) -> Result<Vec<String>, tokio_postgres::Error> {
+pub(crate) async fn rows(client: &Client, sql: &str) -> Result<Vec<String>, tokio_postgres::Error> {
     let text = |message: SimpleQueryMessage| match message {
         SimpleQueryMessage::Row(row) => {
             let values: Vec<&str> = (0..row.len()).map(|at| row.get(at).unwrap_or("NULL")).collect();

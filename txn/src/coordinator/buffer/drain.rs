@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, btree_map};
 
 use ahash::AHashMap;
+use storage::key::{SPACE_INDEX, SPACE_ROW};
 use storage::version::Version;
 
 use super::merge::Merge;
-use super::spill::{Spill, Writes, prefix_end};
+use super::spill::Writes;
 use super::{Buffer, Clear, CommandNumber, EntryKey, FinalEntry, FinalRow, Overlay, Stored, overlay};
 use crate::{IndexId, Key, TableId, TxnError};
 
@@ -18,10 +19,8 @@ pub(crate) struct Drain {
     entries: Merge<bool, Memory<EntryKey, bool>>,
     /// Where rows are that moved and did not stay.
     displaced: AHashMap<(TableId, Key), Option<Key>>,
-    /// What is left of the buffer: where indexes are, and what was emptied.
+    /// What is left of the buffer: where indexes are, what was emptied, and what was set aside or loaded.
     buffer: Buffer,
-    /// Held so that what was set aside stays until it is read.
-    _spill: Option<Spill>,
 }
 
 impl Buffer {
@@ -31,32 +30,15 @@ impl Buffer {
     /// What was set aside cannot be read.
     pub(crate) fn drain(mut self) -> Result<Drain, TxnError> {
         let displaced = self.displaced()?;
-        let spill = self.spill.take();
-        let pages = |space: u8| {
-            let from = spill.as_ref().map(|spill| spill.key(&[space]))?;
-            let to = prefix_end(&from);
-            Some((from, to))
-        };
-        let row_pages = pages(b'r').zip(spill.as_ref());
-        let entry_pages = pages(b'i').zip(spill.as_ref());
         let (rows, entries): (BTreeMap<_, _>, BTreeMap<_, _>) =
             (std::mem::take(&mut self.rows), std::mem::take(&mut self.entries));
-        let rows = Merge::new(
-            row_pages.map(|((from, to), spill)| spill.pages(from, to, false)),
-            rows.into_iter(),
-            false,
-        );
-        let entries = Merge::new(
-            entry_pages.map(|((from, to), spill)| spill.pages(from, to, false)),
-            entries.into_iter(),
-            false,
-        );
+        let row_sources = self.sources(&[SPACE_ROW], &[SPACE_ROW + 1], false);
+        let entry_sources = self.sources(&[SPACE_INDEX], &[SPACE_INDEX + 1], false);
         Ok(Drain {
-            rows,
-            entries,
+            rows: Merge::new(row_sources, rows.into_iter(), false)?,
+            entries: Merge::new(entry_sources, entries.into_iter(), false)?,
             displaced,
             buffer: self,
-            _spill: spill,
         })
     }
 }
@@ -134,7 +116,7 @@ fn version(overlay: Overlay, is_cleared: bool) -> Result<Option<bytes::Bytes>, T
             Some(key) => Version::encode_moved(key).into(),
             None => Version::encode_tombstone().into(),
         },
-        (true, Some(put)) if overlay.operations.is_empty() => put.clone(),
+        (true, Some(_)) if overlay.operations.is_empty() => return Ok(overlay.put),
         (true, Some(_)) => match overlay.over(None)? {
             Some(row) => Version::encode_full(&row).into(),
             None => Version::encode_tombstone().into(),

@@ -12,6 +12,7 @@
 
 mod additions;
 mod drain;
+mod loads;
 mod merge;
 mod spill;
 #[cfg(test)]
@@ -29,6 +30,7 @@ use storage::memory::{Grant, Purpose};
 use storage::version::Version;
 use storage::{Action, Datum, PathOp, Row, StorageError};
 
+use crate::bulk::Sorted;
 use crate::replica::command::TransactionId;
 use crate::routing::placement::{Placement, ShardId};
 use crate::{IndexId, Key, RowWrite, TableId, TxnError};
@@ -51,6 +53,7 @@ pub(crate) struct Buffer {
     entries: BTreeMap<EntryKey, SmallVec<[Buffered<bool>; 1]>>,
     entry_places: BTreeMap<IndexId, (TableId, bool)>,
     clears: Vec<Buffered<Clear>>,
+    loads: Vec<Buffered<Sorted>>,
     journal: Vec<Undo>,
     /// Tables with a number that was added to, undone or not.
     added_to: SmallVec<[TableId; 1]>,
@@ -123,6 +126,7 @@ enum Undo {
     Row(TableId, Key),
     Entry(EntryKey),
     Clear,
+    Load,
 }
 
 /// A table or index emptied at commit.
@@ -336,6 +340,7 @@ impl Buffer {
                 Some(Undo::Row(table, key)) => pop_last(&mut self.rows, (table, key)),
                 Some(Undo::Entry(key)) => pop_last(&mut self.entries, key),
                 Some(Undo::Clear) => drop(self.clears.pop()),
+                Some(Undo::Load) => drop(self.loads.pop()),
                 None => break,
             }
         }
@@ -344,6 +349,7 @@ impl Buffer {
                 spill.undo(mark, self.spilled)?;
             }
             self.clears.retain(|clear| clear.order < mark);
+            self.loads.retain(|load| load.order < mark);
             self.spilled = mark;
         }
         Ok(())
@@ -356,15 +362,11 @@ impl Buffer {
         }
         let cleared = self.cleared_rows(command, table);
         let key = (table, key.clone());
-        let in_memory = self.rows.get(&key).map(SmallVec::as_slice).unwrap_or_default();
-        match &self.spill {
-            None => Ok(overlay(in_memory, command, cleared)),
-            Some(spill) => {
-                let mut writes: Writes<Stored> = spill.get(&key)?;
-                writes.extend(in_memory.iter().cloned());
-                Ok(overlay(&writes, command, cleared))
-            }
+        if !self.is_in_memory(table) {
+            return Ok(overlay(&self.writes(&key)?, command, cleared));
         }
+        let writes = self.rows.get(&key).map(SmallVec::as_slice).unwrap_or_default();
+        Ok(overlay(writes, command, cleared))
     }
 
     /// Overlays of a range of rows, in key order (reversed if asked), at most `count_max`.
@@ -450,19 +452,21 @@ impl Buffer {
         count_max: usize,
         visible: impl Fn(&W::Key, &[Buffered<W>]) -> Option<T>,
     ) -> Result<Vec<T>, TxnError> {
-        if is_empty_range(&from, &to) || (map.is_empty() && self.spill.is_none()) {
+        let has_sources = self.spill.is_some() || !self.loads.is_empty();
+        if is_empty_range(&from, &to) || (map.is_empty() && !has_sources) {
             return Ok(Vec::new());
         }
-        let pages = self.spill.as_ref().map(|spill| {
-            let edge = |bound: &Bound<W::Key>, is_start: bool| match bound {
-                Bound::Included(key) if is_start => spill.key(&W::encode_bound(key)),
-                Bound::Included(key) => prefix_end(&spill.key(&W::encode_key(key))),
-                Bound::Excluded(key) if is_start => prefix_end(&spill.key(&W::encode_key(key))),
-                Bound::Excluded(key) => spill.key(&W::encode_bound(key)),
-                Bound::Unbounded => spill.key(if is_start { &[] } else { &[u8::MAX] }),
-            };
-            spill.pages(edge(&from, true), edge(&to, false), reverse)
-        });
+        let edge = |bound: &Bound<W::Key>, is_start: bool| match bound {
+            Bound::Included(key) if is_start => W::encode_bound(key),
+            Bound::Included(key) => prefix_end(&W::encode_key(key)),
+            Bound::Excluded(key) if is_start => prefix_end(&W::encode_key(key)),
+            Bound::Excluded(key) => W::encode_bound(key),
+            Bound::Unbounded => unreachable!("a range lies within one table or index"),
+        };
+        let sources = match has_sources {
+            true => self.sources(&edge(&from, true), &edge(&to, false), reverse),
+            false => Vec::new(),
+        };
         let range = map.range((from, to)).map(|(key, writes)| (key.clone(), writes.clone()));
         let mut found = Vec::new();
         let mut take = |(key, writes): (W::Key, Writes<W>)| {
@@ -470,10 +474,10 @@ impl Buffer {
             found.len() < count_max
         };
         if reverse {
-            let mut merge = Merge::new(pages, range.rev(), true);
+            let mut merge = Merge::new(sources, range.rev(), true)?;
             while merge.next()?.is_some_and(&mut take) {}
         } else {
-            let mut merge = Merge::new(pages, range, false);
+            let mut merge = Merge::new(sources, range, false)?;
             while merge.next()?.is_some_and(&mut take) {}
         }
         Ok(found)
@@ -497,9 +501,10 @@ impl Buffer {
 
     /// Shards with something to write, in no order, repeated.
     pub(crate) fn shards(&self, placement: &Placement) -> Vec<ShardId> {
-        // What was set aside is so much that it is everywhere.
-        let spilled = self.spilled_tables.iter().flat_map(|table| placement.table(*table));
-        let mut shards: Vec<ShardId> = spilled.collect();
+        // What was set aside or loaded is so much that it is everywhere.
+        let loaded = self.loads.iter().map(|load| load.write.target.table());
+        let tables = self.spilled_tables.iter().copied().chain(loaded);
+        let mut shards: Vec<ShardId> = tables.flat_map(|table| placement.table(table)).collect();
         shards.extend(self.rows.keys().map(|(table, key)| placement.row(*table, key)));
         for (index, value, row) in self.entries.keys() {
             let (table, global) = self.entry_places[index];
@@ -515,21 +520,7 @@ impl Buffer {
     /// Whether it wrote anything to the row, visible or not.
     pub(crate) fn has_row(&self, table: TableId, key: &Key) -> Result<bool, TxnError> {
         let key = (table, key.clone());
-        Ok(self.rows.contains_key(&key)
-            || match &self.spill {
-                Some(spill) => !spill.get::<Stored>(&key)?.is_empty(),
-                None => false,
-            })
-    }
-
-    /// All writes to a row, oldest first.
-    fn writes(&self, key: &(TableId, Key)) -> Result<Writes<Stored>, TxnError> {
-        let mut writes: Writes<Stored> = match &self.spill {
-            Some(spill) => spill.get(key)?,
-            None => Writes::new(),
-        };
-        writes.extend(self.rows.get(key).into_iter().flatten().cloned());
-        Ok(writes)
+        Ok(self.rows.contains_key(&key) || (!self.is_in_memory(table) && !self.writes(&key)?.is_empty()))
     }
 
     /// Where rows that moved are in the end, if that is not where their last move took them: at another key, or nowhere. Who

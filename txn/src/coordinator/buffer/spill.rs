@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use smallvec::SmallVec;
 use storage::StorageError;
 use storage::engine::{Batch, Durability, Engine, Family};
@@ -43,6 +43,8 @@ pub(super) trait Spilled: Clone {
     fn decode_key(bytes: &[u8]) -> Option<Self::Key>;
     fn encode(&self, out: &mut Vec<u8>);
     fn decode(bytes: Bytes) -> Result<Self, TxnError>;
+    /// The write that a record of a bulk load stands for.
+    fn of_load(key: Bytes, version: Bytes) -> (Self::Key, Self);
 }
 
 impl Spilled for Stored {
@@ -83,6 +85,12 @@ impl Spilled for Stored {
             },
         })
     }
+
+    fn of_load(mut key: Bytes, version: Bytes) -> ((TableId, Key), Stored) {
+        let table = mvcc::id_of(&key).expect("the sorter encoded it");
+        key.advance(mvcc::HEADER_SIZE);
+        ((table, key), Stored::Put(version))
+    }
 }
 
 impl Spilled for bool {
@@ -112,6 +120,13 @@ impl Spilled for bool {
 
     fn decode(bytes: Bytes) -> Result<bool, TxnError> {
         Ok(bytes.first() == Some(&1))
+    }
+
+    fn of_load(key: Bytes, _: Bytes) -> (EntryKey, bool) {
+        let (index, (value, row)) = mvcc::id_of(&key)
+            .zip(mvcc::split_entry(&key))
+            .expect("the sorter encoded it");
+        ((index, key.slice_ref(value), key.slice_ref(row)), true)
     }
 }
 

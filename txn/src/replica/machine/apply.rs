@@ -10,7 +10,7 @@ use ahash::HashMap;
 use bytes::Bytes;
 use storage::engine::{Batch, Engine, Family};
 use storage::key::SPACE_ROW;
-use storage::mvcc::{self, Asked, Unapplied};
+use storage::mvcc::{self, Asked, Unapplied, Written};
 use storage::shape::Changes;
 
 use super::records::{self, Record};
@@ -50,6 +50,7 @@ pub(super) struct Apply<'a> {
     /// Whether what is written is noted, because the shard is being copied.
     is_copied: bool,
     written_keys: Vec<Bytes>,
+    for_cache: ForCache,
     map: Option<ShardMap>,
     divided: Option<Divided>,
 }
@@ -66,10 +67,21 @@ pub(super) struct Remembered {
     pub(super) has_paths: bool,
     /// Keys written, if the shard is being copied.
     pub(super) written: Vec<Bytes>,
+    pub(super) for_cache: ForCache,
     /// Which shard owns what from now on.
     pub(super) map: Option<ShardMap>,
     /// How far this shard is with being split, if that changed.
     pub(super) divided: Option<Divided>,
+}
+
+/// What the read cache is to be told of a command.
+#[derive(Default)]
+pub(super) struct ForCache {
+    pub(super) versions: Vec<Written>,
+    /// Keys that have lost versions.
+    pub(super) collected: Vec<Bytes>,
+    /// Tables and indexes with staged writes.
+    pub(super) loaded: Vec<u32>,
 }
 
 impl<'a> Apply<'a> {
@@ -97,6 +109,7 @@ impl<'a> Apply<'a> {
             has_paths: false,
             is_copied: facts.copies.is_on(),
             written_keys: Vec::new(),
+            for_cache: ForCache::default(),
             map: None,
             divided: None,
         }
@@ -109,6 +122,7 @@ impl<'a> Apply<'a> {
             changes: self.changes,
             has_paths: self.has_paths,
             written: self.written_keys,
+            for_cache: self.for_cache,
             map: self.map,
             divided: self.divided,
         }
@@ -187,14 +201,14 @@ impl<'a> Apply<'a> {
         if let Some(staged) = &writes.staged {
             let keys = staged::write((self.engine, self.family), self.facts, self.batch, staged, timestamp)?;
             self.written_keys.extend(keys);
+            self.for_cache.loaded.extend(&staged.ids);
         }
         for write in &writes.versions {
             debug_assert!(
                 writes.versions.len() > CHECKED_MAX || self.is_in_order(write, timestamp)?,
                 "T2: it comes too late"
             );
-            self.batch
-                .put(self.family, &mvcc::version_key(&write.key, timestamp), &write.version);
+            self.put_version(write.key.clone(), timestamp, write.version.clone());
             self.facts.garbage.push(write.key.clone(), timestamp);
             self.note(&write.key);
             let folds = write.fold && may_fold;
@@ -218,6 +232,16 @@ impl<'a> Apply<'a> {
             self.put_number(Record::Registry, newest);
         }
         Ok(())
+    }
+
+    fn put_version(&mut self, key: Bytes, timestamp: Timestamp, version: Bytes) {
+        self.batch
+            .put(self.family, &mvcc::version_key(&key, timestamp), &version);
+        self.for_cache.versions.push(Written {
+            key,
+            timestamp,
+            version,
+        });
     }
 
     /// Whether a version of a row comes in the order of locks. Nobody else may write to a row that is put or deleted, and whoever
@@ -244,8 +268,9 @@ impl<'a> Apply<'a> {
     fn consolidate(&mut self, key: &Bytes) -> Result<(), TxnError> {
         let written = self.written.get(key).map_or(&[][..], Vec::as_slice);
         let hidden_below = self.hidden_below(key, u64::MAX);
-        if let Some((key, version)) = mvcc::consolidate(&self.family.newest(), key, hidden_below, written)? {
-            self.batch.put(self.family, &key, &version);
+        if let Some((versioned, version)) = mvcc::consolidate(&self.family.newest(), key, hidden_below, written)? {
+            let (_, timestamp) = mvcc::split_version_key(&versioned).expect("it is the key of a version");
+            self.put_version(key.clone(), timestamp, version.into());
         }
         self.note(key);
         Ok(())
@@ -262,6 +287,7 @@ impl<'a> Apply<'a> {
                 self.batch.delete(self.family, &garbage);
                 self.family.note_deleted(&garbage);
             }
+            self.for_cache.collected.push(key.clone());
             self.note(key);
         }
         for (id, timestamp) in clears {

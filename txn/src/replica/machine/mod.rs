@@ -42,7 +42,7 @@ use crate::replica::births::Birth;
 use crate::replica::command::{Body, Command, Divided, Epoch, Outcome, encode};
 use crate::replica::shard::{Facts, Shard};
 use crate::routing::placement::{META, Placement, ShardId};
-use apply::{Apply, Remembered};
+use apply::{Apply, ForCache, Remembered};
 use records::{Position, Record};
 
 /// Reply to a proposer whose command was applied.
@@ -238,12 +238,36 @@ impl Machine {
         Ok(false)
     }
 
+    fn tell_cache(
+        &self,
+        ForCache {
+            versions,
+            collected,
+            loaded,
+        }: ForCache,
+        changed: &[u32],
+    ) {
+        let cache = &self.facts.cache;
+        if !loaded.is_empty() {
+            cache.note_loaded(&loaded);
+        }
+        if !changed.is_empty() {
+            cache.note_changed(changed);
+        }
+        if !versions.is_empty() {
+            cache.note_written(versions);
+        }
+        collected.iter().for_each(|key| cache.note_collected(key));
+    }
+
     /// After the batch was written: readers and the leader learn of it.
     fn publish(&self, applied: Applied) {
         if let Some(remembered) = applied.remembered {
-            for (id, timestamp) in remembered.clears {
-                self.facts.clears.add(id, timestamp);
+            for (id, timestamp) in &remembered.clears {
+                self.facts.clears.add(*id, *timestamp);
             }
+            let changed = remembered.clears.iter().chain(&remembered.changes).map(|(id, _)| *id);
+            self.tell_cache(remembered.for_cache, &changed.collect::<Vec<_>>());
             if !remembered.changes.is_empty() {
                 self.facts.table_versions.write().extend(remembered.changes);
             }
@@ -283,6 +307,7 @@ impl consensus::Machine for Machine {
     }
 
     fn loaded(&self) {
+        self.facts.cache.note_replaced();
         // A snapshot brings paths without the entries that made them known.
         self.facts.path_changes.fetch_add(1, Ordering::AcqRel);
     }

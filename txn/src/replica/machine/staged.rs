@@ -5,10 +5,10 @@
 //!                                                      Unstage, ABORT, the horizon ──────► records go
 //! ```
 //!
-//! The commit turns part after part into rows, each in a batch of its own that is written ahead of the entry's batch: a
-//! transaction of any size is applied in bounded memory. That is safe because nobody reads the rows before the entry is
-//! applied (the leader keeps the tables marked and the locks held until then), because writing them again is the same, and
-//! because the records stay until the entry's own batch: after a crash in the middle the entry is replayed whole.
+//! The commit turns part after part into rows ahead of the entry's batch, so a transaction of any size is applied in bounded
+//! memory. Parts come in key order, and many of them become table files directly. That is safe because nobody reads the rows
+//! before the entry is applied (the leader keeps the tables marked and the locks held until then), because writing them again is
+//! the same, and because the records stay until the entry's own batch: after a crash in the middle the entry is replayed whole.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use storage::mvcc;
 
 use super::records::{self, Record};
 use crate::TxnError;
-use crate::replica::command::{Staged, Timestamp, TransactionId, Write, encode};
+use crate::replica::command::{Staged, Timestamp, TransactionId, Write, decode, encode};
 use crate::replica::shard::Facts;
 
 /// A part as it is kept.
@@ -28,6 +28,21 @@ struct Part {
     started_ms: u64,
     versions: Vec<Write>,
 }
+
+/// A [`Part`] that is read in place.
+#[derive(Deserialize)]
+struct PartRef<'a> {
+    _started_ms: u64,
+    /// Key, version, and whether to consolidate.
+    #[serde(borrow)]
+    versions: Vec<(&'a [u8], &'a [u8], bool)>,
+}
+
+/// Parts from which a commit is written to table files instead of memtables.
+const INGESTED_PARTS_MIN: u32 = 4;
+/// Parts whose keys are remembered for garbage collection; after more, the family is scanned.
+const REMEMBERED_PARTS_MAX: u32 = 8;
+const BATCH_BYTES: usize = 1 << 20;
 
 /// Keeps a part, unless whoever staged it can commit no more.
 pub(super) fn put(
@@ -73,28 +88,77 @@ fn write_parts(
     staged: &Staged,
     timestamp: Timestamp,
 ) -> Result<Vec<Bytes>, TxnError> {
+    let ingested = match staged.parts >= INGESTED_PARTS_MIN {
+        true => ingest(engine, family, staged, timestamp),
+        false => write_batches(engine, family, staged, timestamp),
+    };
+    match ingested {
+        // Batches wait for space.
+        Err(TxnError::DiskFull) => write_batches(engine, family, staged, timestamp)?,
+        written => written?,
+    }
     let (is_copied, mut keys) = (facts.copies.is_on(), Vec::new());
-    let view = family.newest();
+    if is_copied || staged.parts <= REMEMBERED_PARTS_MAX {
+        for_each_version(family, staged, |key, _| {
+            let key = Bytes::copy_from_slice(key);
+            keys.extend(is_copied.then(|| key.clone()));
+            facts.garbage.push(key, timestamp);
+            Ok(())
+        })?;
+    } else {
+        facts.garbage.scan_after(timestamp);
+    }
     for part in 0..staged.parts {
         let key = records::staged(staged.transaction, part);
-        let Some(Part { versions, .. }) = records::get(&view, &key)? else {
-            // Its presence was checked before the vote, and only a decision takes it away.
-            let text = format!("part {part} of what transaction {} staged is gone", staged.transaction);
-            return Err(TxnError::Corrupted(text));
-        };
-        let mut rows = Batch::new();
-        for write in versions {
-            rows.put(family, &mvcc::version_key(&write.key, timestamp), &write.version);
-            if is_copied {
-                keys.push(write.key.clone());
-            }
-            facts.garbage.push(write.key, timestamp);
-        }
-        write_out(engine, rows)?;
         batch.delete(family, &key);
         family.note_deleted(&key);
     }
     Ok(keys)
+}
+
+fn for_each_version(
+    family: &Family,
+    staged: &Staged,
+    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), TxnError>,
+) -> Result<(), TxnError> {
+    let view = family.newest();
+    for part in 0..staged.parts {
+        let Some(record) = view.get(&records::staged(staged.transaction, part))? else {
+            // Its presence was checked before the vote, and only a decision takes it away.
+            let text = format!("part {part} of what transaction {} staged is gone", staged.transaction);
+            return Err(TxnError::Corrupted(text));
+        };
+        let PartRef { versions, .. } = decode(&record)?;
+        versions
+            .into_iter()
+            .try_for_each(|(key, version, _)| visit(key, version))?;
+    }
+    Ok(())
+}
+
+fn ingest(engine: &Engine, family: &Family, staged: &Staged, timestamp: Timestamp) -> Result<(), TxnError> {
+    // A table file is durable at once, and must not be so before the entries that were applied earlier (E2).
+    engine.flush(family)?;
+    let mut versioned = Vec::new();
+    engine.load(std::slice::from_ref(family), |loader| {
+        for_each_version(family, staged, |key, version| {
+            key.clone_into(&mut versioned);
+            versioned.extend_from_slice(&(!timestamp).to_be_bytes());
+            Ok(loader.put(0, &versioned, version)?)
+        })
+    })
+}
+
+fn write_batches(engine: &Engine, family: &Family, staged: &Staged, timestamp: Timestamp) -> Result<(), TxnError> {
+    let mut rows = Batch::new();
+    for_each_version(family, staged, |key, version| {
+        rows.put(family, &mvcc::version_key(key, timestamp), version);
+        match rows.bytes() >= BATCH_BYTES {
+            true => write_out(engine, std::mem::take(&mut rows)),
+            false => Ok(()),
+        }
+    })?;
+    write_out(engine, rows)
 }
 
 /// Writes a batch; a full device is waited for, because what waits here is promised already.

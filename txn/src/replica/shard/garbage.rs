@@ -25,6 +25,8 @@ struct Inner {
     bytes: usize,
     /// Where a scan of the family goes on, if one is needed.
     scan: Option<Bytes>,
+    /// Timestamps of the first and last commit whose keys are not remembered. A scan begins when the safe point passes either.
+    unknown: Option<(Timestamp, Timestamp)>,
 }
 
 impl Garbage {
@@ -35,6 +37,7 @@ impl Garbage {
                 keys: VecDeque::new(),
                 bytes: 0,
                 scan: Some(Bytes::new()),
+                unknown: None,
             }),
         }
     }
@@ -52,14 +55,26 @@ impl Garbage {
         inner.keys.push_back((timestamp, key));
     }
 
+    /// Notes a commit with too many keys to remember.
+    pub(crate) fn scan_after(&self, timestamp: Timestamp) {
+        let unknown = &mut self.inner.lock().unknown;
+        *unknown = Some(unknown.map_or((timestamp, timestamp), |(first, last)| (first, last.max(timestamp))));
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         let inner = self.inner.lock();
-        inner.keys.is_empty() && inner.scan.is_none()
+        inner.keys.is_empty() && inner.scan.is_none() && inner.unknown.is_none()
     }
 
     /// Keys whose newest remembered version is at or below the safe point: only then is what it replaced garbage.
     pub(crate) fn take_until(&self, safe_point: Timestamp) -> Vec<Bytes> {
         let mut inner = self.inner.lock();
+        if let (Some((first, last)), None) = (inner.unknown, &inner.scan)
+            && first <= safe_point
+        {
+            inner.scan = Some(Bytes::new());
+            inner.unknown = (last > safe_point).then_some((last, last));
+        }
         let mut keys = Vec::new();
         while inner
             .keys

@@ -60,7 +60,7 @@ impl Values for Numbers<'_> {
             parts: Some(&parts),
             own: &[],
         };
-        let state = mvcc::newest_row(&self.shard.view(), &encoded, hidden_below, &unapplied, wanted).ok()?;
+        let state = self.shard.newest_row(&encoded, hidden_below, &unapplied, wanted).ok()?;
         number_at(state.row?.get(usize::from(path.column))?, path)
     }
 }

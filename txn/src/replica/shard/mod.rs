@@ -90,6 +90,7 @@ const CUT_OFF: Duration = Duration::from_secs(5);
 /// What apply and readers tell each other, beside the family.
 pub(crate) struct Facts {
     pub(crate) clears: Clears,
+    pub(crate) cache: storage::mvcc::ReadCache,
     /// Reads below get [`TxnError::SnapshotTooOld`].
     pub(crate) safe_point: AtomicU64,
     /// Attempts to commit that began before are refused.
@@ -110,6 +111,7 @@ impl Default for Facts {
     fn default() -> Self {
         Facts {
             clears: Clears::default(),
+            cache: Default::default(),
             safe_point: AtomicU64::new(0),
             horizon_ms: AtomicU64::new(0),
             table_versions: RwLock::default(),

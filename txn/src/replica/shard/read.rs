@@ -144,7 +144,7 @@ impl Shard {
             }
         }
         let hidden_below = self.facts.clears.hidden_below(&[table], u64::MAX);
-        let state = mvcc::row_at(&self.view(), &encoded, u64::MAX, hidden_below, wanted)?;
+        let state = self.newest_row(&encoded, hidden_below, &[], wanted)?;
         if consolidation(state.chain) != Consolidation::Keep {
             self.facts.long_chains.push(&encoded);
         }
@@ -278,7 +278,7 @@ impl Shard {
         };
         let applied = self.facts.clears.hidden_below(&[table], u64::MAX);
         let hidden_below = clear.map_or(applied, |(timestamp, _)| timestamp.max(applied));
-        let state = mvcc::newest_row(&self.view(), &key, hidden_below, &unapplied, question.wanted)?;
+        let state = self.newest_row(&key, hidden_below, &unapplied, question.wanted)?;
         self.check_lease()?;
         let cleared_by = clear.map_or(0, |(_, sequence)| sequence);
         if consolidation(state.chain) == Consolidation::ByCommand {

@@ -11,10 +11,9 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
 use consensus::Group;
 use storage::engine::View;
-use storage::mvcc::{self, Chunk, Direction, RowRef, Wanted};
+use storage::mvcc::{self, Chunk, Direction, RowRef, RowState, Unapplied, Walked, Wanted};
 use storage::version::{Consolidation, consolidation};
 use storage::{Row, StorageError};
 
@@ -85,12 +84,28 @@ impl Stored {
         wanted: Wanted<'_>,
     ) -> Result<Option<Row>, TxnError> {
         let hidden_below = self.facts.clears.hidden_below(&[table], at);
-        let state = mvcc::row_at(&self.view(), encoded, at, hidden_below, wanted)?;
+        let state = self
+            .facts
+            .cache
+            .row_at(&|| self.view(), encoded, (at, hidden_below), wanted)?;
         if consolidation(state.chain) != Consolidation::Keep {
             self.facts.long_chains.push(encoded);
         }
         self.check_snapshot(at)?;
         Ok(state.row)
+    }
+
+    /// The newest state of a row, by its encoded key, with commits that are not applied yet.
+    pub(super) fn newest_row(
+        &self,
+        encoded: &[u8],
+        hidden_below: Timestamp,
+        unapplied: &[Unapplied],
+        wanted: Wanted<'_>,
+    ) -> Result<RowState, StorageError> {
+        self.facts
+            .cache
+            .newest_row(&|| self.view(), encoded, hidden_below, unapplied, wanted)
     }
 
     /// Rows of part of a range at a snapshot, once whoever may still write there below it was waited for.
@@ -108,7 +123,10 @@ impl Stored {
             hidden_below,
             columns,
         };
-        let chunk = mvcc::scan_rows(&self.view(), range, direction, snapshot, count_max)?;
+        let chunk = self
+            .facts
+            .cache
+            .scan_rows(&|| self.view(), range, direction, snapshot, count_max)?;
         self.check_snapshot(at)?;
         Ok(chunk)
     }
@@ -124,7 +142,10 @@ impl Stored {
         count_max: usize,
     ) -> Result<Chunk<(Key, Key)>, TxnError> {
         let hidden_below = self.facts.clears.hidden_below(&[table, index], at);
-        let chunk = mvcc::scan_entries(&self.view(), range, direction, at, hidden_below, count_max)?;
+        let chunk = self
+            .facts
+            .cache
+            .scan_entries(&|| self.view(), range, direction, (at, hidden_below), count_max)?;
         self.check_snapshot(at)?;
         Ok(chunk)
     }
@@ -137,8 +158,10 @@ impl Stored {
         at: Timestamp,
         count_max: usize,
         visit: &mut dyn FnMut(&[u8], RowRef<'_>) -> Result<(), E>,
-    ) -> Result<Option<Bytes>, E> {
+    ) -> Result<Walked, E> {
         let hidden_below = self.facts.clears.hidden_below(&[table], at);
-        mvcc::visit_rows(&self.view(), range, (at, hidden_below), count_max, visit)
+        self.facts
+            .cache
+            .visit_rows(&|| self.view(), range, (at, hidden_below), count_max, visit)
     }
 }

@@ -42,7 +42,8 @@ impl Builder<'_> {
             ([], _, [] | [_]) if is_repeatable => self.extreme_rows(input, aggregates, &needed),
             _ => None,
         };
-        let input = self.build(first.as_ref().unwrap_or(input), &needed, scope)?;
+        let source = first.as_ref().unwrap_or(input);
+        let input = self.build(source, &needed, scope)?;
         let mut layout = Layout::default();
         let mut expressions = self.expressions(input.layout(), scope);
         let (mut values, mut keys, mut programs) = (Vec::new(), Vec::new(), Vec::new());
@@ -75,9 +76,12 @@ impl Builder<'_> {
             groupings,
             subplans,
             layout,
+            has_many_groups: self
+                .estimator
+                .has_many_groups(source, groups.iter().map(|(_, value)| value)),
         };
         let measure = self.measure();
-        Ok(self.adaptive(Arc::new(plan), is_repeatable, measure))
+        Ok(self.adaptive(Arc::new(plan), source, is_repeatable, measure))
     }
 }
 

@@ -107,6 +107,7 @@ impl Builder<'_> {
             subplans,
             lookup,
             lookup_rows_max,
+            is_left_smaller: self.estimator.has_large_table() && self.estimator.rows(left) < self.estimator.rows(right),
             lookup_outer: lookup_outer.unwrap_or_default(),
             layout,
         }))

@@ -5,6 +5,7 @@ mod aggregate;
 mod append;
 mod conditions;
 pub mod describe;
+mod engines;
 pub(crate) mod expressions;
 mod hoist;
 mod index_use;
@@ -106,9 +107,15 @@ impl<'a> Builder<'a> {
 
     /// Lets a plan choose its engine when it runs, if it does not depend on an outer row. It must also be repeatable,
     /// because the row engine starts it again when it outgrows the columnar engine's memory.
-    fn adaptive(&self, plan: Arc<dyn Plan>, is_repeatable: bool, measure: Option<Arc<Measure>>) -> Arc<dyn Plan> {
+    fn adaptive(
+        &self,
+        plan: Arc<dyn Plan>,
+        input: &Rel,
+        is_repeatable: bool,
+        measure: Option<Arc<Measure>>,
+    ) -> Arc<dyn Plan> {
         match is_repeatable && self.depth == 0 && !self.types.is_empty() {
-            true => AdaptivePlan::wrap(plan, &self.types, measure),
+            true => AdaptivePlan::wrap(plan, &self.types, self.engine_costs(input), measure),
             false => plan,
         }
     }

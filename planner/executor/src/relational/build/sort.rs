@@ -32,11 +32,11 @@ impl Builder<'_> {
         keys.iter().for_each(|key| needed.extend(key.expr.columns()));
         let is_repeatable = Self::is_repeatable(input) && !keys.iter().any(|key| key.expr.is_volatile());
         let presorted = (top.is_some() && is_repeatable).then(|| self.presorted(input, keys, wanted));
-        let (input, presorted) = match presorted.flatten() {
+        let (source, presorted) = match presorted.flatten() {
             Some((Ordered { rel, order }, count)) => (self.build_in_order(&rel, &order, &needed, scope)?, count),
             None => (self.build(input, &needed, scope)?, 0),
         };
-        let mut expressions = self.expressions(input.layout(), scope);
+        let mut expressions = self.expressions(source.layout(), scope);
         let keys = expressions.sort_keys(keys)?;
         let top = match top {
             Some((limit, offset)) => Some((
@@ -48,14 +48,14 @@ impl Builder<'_> {
         let subplans = expressions.finish();
         let measure = self.measure();
         let plan = SortPlan {
-            input,
+            input: source,
             keys,
             top,
             presorted,
             subplans,
             measure: measure.clone(),
         };
-        Ok(self.adaptive(Arc::new(plan), is_repeatable, measure))
+        Ok(self.adaptive(Arc::new(plan), input, is_repeatable, measure))
     }
 
     pub(super) fn limit(

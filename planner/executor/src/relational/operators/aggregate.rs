@@ -46,6 +46,8 @@ pub struct AggregatePlan {
     pub subplans: SubPlans,
     /// Output: groups, aggregates, groupings.
     pub layout: Layout,
+    /// Whether statistics show so many groups that merging partial results would cost more than it saves.
+    pub has_many_groups: bool,
 }
 
 impl Plan for AggregatePlan {

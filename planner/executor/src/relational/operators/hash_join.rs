@@ -56,6 +56,8 @@ pub struct HashJoinPlan {
     pub lookup_rows_max: usize,
     /// Outer values that the lookup takes beside the keys: slots of this plan's frame.
     pub lookup_outer: Vec<usize>,
+    /// Whether statistics show that the left side has fewer rows. The columnar engine then hashes that one.
+    pub is_left_smaller: bool,
     /// Output.
     pub layout: Layout,
 }

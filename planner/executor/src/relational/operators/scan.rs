@@ -18,7 +18,7 @@ use crate::eval::{Layout, Program};
 use crate::explain::node::Measure;
 use crate::optimizer::estimate::{FETCH_COST, rows_of_table};
 use crate::relational::access::{Access, Target};
-use crate::relational::adaptive::take_begun;
+use crate::relational::adaptive::{COLUMNAR_ROWS_MIN, take_begun};
 use crate::relational::batch::{BATCH_BYTES, Batch};
 use crate::relational::conditions::ScanConditions;
 use crate::relational::evaluator::{Evaluator, SubPlans};
@@ -115,6 +115,8 @@ enum State {
     Entries(Entries),
     /// The one row that stands for the scan while a locked row is looked at again.
     Replaced(Key, Row),
+    /// The same scan through the column cache.
+    Columns(Box<dyn Operator>),
     Done,
 }
 
@@ -138,6 +140,12 @@ const FEW_ROWS: usize = 256;
 #[async_trait]
 impl Operator for ScanOperator {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
+        if matches!(self.state, State::Closed) && rows_max > FEW_ROWS && self.plan.is_large_table_scan() {
+            Box::pin(self.try_columns()).await?;
+        }
+        if let State::Columns(columns) = &mut self.state {
+            return columns.next(rows_max).await;
+        }
         let plan = self.plan.clone();
         let mut batch = Batch::with_capacity(plan.layout.width(), rows_max.min(64));
         loop {
@@ -176,6 +184,21 @@ impl Operator for ScanOperator {
 const KEYS_PER_FETCH: usize = 256;
 
 impl ScanOperator {
+    /// Reads the table through the column cache, if that gives the same rows in the same order.
+    async fn try_columns(&mut self) -> SqlResult<()> {
+        let (Evaluator { runtime, frame, .. }, table) = (&self.evaluator, self.plan.table.id);
+        let is_plain = frame.replaced.is_none()
+            && !runtime.source.has_additions(table)
+            && runtime.session.setting("cambium.engine").as_deref() != Some("row");
+        if let Some(engine) = runtime.modify.columnar().filter(|_| is_plain)
+            && let Some(parts) = runtime.source.ordered_parts(table).await?
+        {
+            self.plan.count_scan(&*runtime.session);
+            self.state = State::Columns(engine.scan(self.plan.clone(), parts, runtime, frame));
+        }
+        Ok(())
+    }
+
     async fn fetch(&mut self, rows_max: usize) -> SqlResult<Option<Vec<(Key, Row)>>> {
         if self.unread.len() > 0 {
             return self.read_keys(rows_max).await.map(Some);
@@ -189,7 +212,7 @@ impl ScanOperator {
         let source = self.evaluator.runtime.source.clone();
         let selection = &self.selection;
         let keys = match &mut self.state {
-            State::Closed | State::Done => None,
+            State::Closed | State::Columns(_) | State::Done => None,
             State::Rows(stream, rest) => loop {
                 if let Some(rows) = stream.next().await.transpose()? {
                     return Ok(Some(rows));
@@ -450,6 +473,10 @@ impl ScanPlan {
                 }
             }
         }
+    }
+
+    fn is_large_table_scan(&self) -> bool {
+        matches!(self.access, Access::Full) && rows_of_table(&self.table) >= COLUMNAR_ROWS_MIN as f64
     }
 
     /// Entries beyond which an index is left for the table: fetching so many rows one by one is slower than reading all. Their

@@ -1,30 +1,37 @@
 //! Vectorised evaluation of programs: whole arrays for what cannot surprise, rows for the rest.
 //!
-//! A node is computed for all rows at once if that gives what computing it row by row gives. Where evaluation is lazy
-//! (CASE, COALESCE, and AND and OR whose right side may raise), the subtree is computed row by row, by the same evaluator
-//! as everywhere else.
+//! A node is computed for all rows at once if that gives what computing it row by row gives: `kernels` has the functions for
+//! which that is written, and `lazy` the nodes that skip operands. Any other subtree is computed row by row, by the same evaluator as
+//! everywhere else.
+
+mod kernels;
+mod lazy;
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, BooleanArray, PrimitiveArray};
+use arrow::array::{ArrayRef, AsArray, BooleanArray};
 use arrow::compute::kernels::{boolean, cmp, numeric};
-use arrow::datatypes::{ArrowPrimitiveType, Float64Type, Int32Type, Int64Type};
+use arrow::datatypes::{ArrowPrimitiveType, Int32Type, Int64Type};
 use arrow::error::ArrowError;
 use datafusion::error::{DataFusionError, Result};
 use storage::Datum;
-use storage::jsonb::JsonRef;
 
 use crate::bound::Comparison;
-use crate::decimal::{self, Operand, Operation};
+use crate::decode::Columns;
+use crate::eval::compile::plain_comparison;
 use crate::eval::order::compare;
-use crate::eval::program::{Arithmetic, Call, Node};
+use crate::eval::program::{Arithmetic, Binary, Call, Node};
 use crate::eval::{EvalContext, EvalState, Program};
 use crate::form::{ArrayBuilder, Form, Reader};
 use crate::functions::{CallContext, CallTypes};
 use crate::memory::ColumnRoom;
-use crate::{SqlError, SqlState};
+use crate::{SqlError, SqlState, Type, scaled};
+
+/// Elements of a list up to which each is compared with the whole array.
+const LIST_COUNT_MAX: usize = 16;
 
 /// Values of a node for all rows of a batch.
+#[derive(Clone)]
 pub(crate) enum Column {
     /// An array of a form.
     Array(ArrayRef, Form),
@@ -47,11 +54,27 @@ pub(crate) fn outward(error: SqlError) -> DataFusionError {
     DataFusionError::External(Box::new(error))
 }
 
-impl Vectors<'_> {
+impl<'a> Vectors<'a> {
+    /// The rows that a scan has decoded.
+    pub(crate) fn of(columns: &'a Columns, context: EvalContext<'a>) -> Self {
+        Vectors {
+            columns: &columns.arrays,
+            forms: &columns.forms,
+            rows: columns.rows,
+            context,
+        }
+    }
+
     /// The values of a program as an array of a form.
     pub(crate) fn array(&self, program: &Program, form: Form) -> Result<ArrayRef> {
         match self.column(&program.root)? {
             Column::Array(array, known) if known == form => Ok(array),
+            Column::Array(array, Form::Scaled(scale)) if form == Form::Numeric => {
+                Ok(scaled::to_numerics(&array, scale))
+            }
+            Column::Array(array, known @ (Form::Int2 | Form::Int4)) if form == Form::Int8 => {
+                Ok(kernels::widened(&array, known).expect("they are integers"))
+            }
             Column::Array(array, known) => {
                 let reader = Reader::new(&array, known);
                 self.build(form, |row| Ok(reader.get(row)))
@@ -72,9 +95,10 @@ impl Vectors<'_> {
 
     fn column(&self, node: &Node) -> Result<Column> {
         match node {
+            _ if self.rows == 0 => Ok(Column::Constant(Datum::Null)),
             Node::Slot(slot) => Ok(Column::Array(self.columns[*slot].clone(), self.forms[*slot])),
             Node::Literal(value) => Ok(Column::Constant(value.clone())),
-            Node::Parameter(_) | Node::Outer(_) => self.constant(node),
+            _ if is_constant(node) => self.constant(node),
             Node::Compare {
                 comparison,
                 left,
@@ -91,12 +115,26 @@ impl Vectors<'_> {
                 let (left, right) = (self.column(left)?, self.column(right)?);
                 self.arithmetic::<Int64Type>(*operation, left, right, Form::Int8, node)
             }
-            Node::And(operands) if operands.iter().skip(1).all(cannot_raise) => self.kleene(operands, true),
-            Node::Or(operands) if operands.iter().skip(1).all(cannot_raise) => self.kleene(operands, false),
-            Node::Not(operand) => match self.column(operand)? {
-                Column::Array(array, Form::Bool) => bools(boolean::not(array.as_boolean())?),
+            Node::And(operands) => self.kleene(operands, true),
+            Node::Or(operands) => self.kleene(operands, false),
+            Node::Not(operand) => bools(boolean::not(&lazy::truth(self.column(operand)?, self.rows))?),
+            Node::Case { branches, otherwise } => self.case(branches, otherwise),
+            Node::Coalesce(args) => self.coalesce(args),
+            Node::TrimBlanks(operand) => match self.column(operand)? {
+                Column::Array(array, Form::Text) => Ok(Column::Array(kernels::trimmed(&array), Form::Text)),
                 _ => self.row_by_row(node),
             },
+            Node::ArrayCompare {
+                operator,
+                all,
+                left,
+                array,
+            } if is_constant(array) => self
+                .compare_list(operator, *all, left, array)?
+                .map_or_else(|| self.row_by_row(node), Ok),
+            Node::ConvertIo { base, from, to } if from.oid == crate::types::oid::TEXT => {
+                self.parse(&self.column(base)?, *to)
+            }
             Node::IsNull { operand, negated } => match self.column(operand)? {
                 Column::Array(array, form) if form != Form::Stored => bools(if *negated {
                     boolean::is_not_null(&array)?
@@ -140,6 +178,51 @@ impl Vectors<'_> {
         Ok(Column::Datums(values))
     }
 
+    /// `left op ANY (array)` or ALL, as one comparison for each element, if the array is short and those have kernels.
+    fn compare_list(&self, operator: &Binary, all: bool, left: &Node, array: &Node) -> Result<Option<Column>> {
+        let Column::Constant(Datum::Array(array)) = self.column(array)? else {
+            return Ok(None);
+        };
+        let function = operator.function();
+        let has_kernel = plain_comparison(function).is_some() || kernels::is_comparison(function.name);
+        if !has_kernel || !(1..=LIST_COUNT_MAX).contains(&array.elements.len()) {
+            return Ok(None);
+        }
+        let (left, mut result) = (
+            self.column(left)?,
+            lazy::truth(Column::Constant(Datum::Bool(all)), self.rows),
+        );
+        for element in &array.elements {
+            let element = Column::Constant(element.clone());
+            let found = match plain_comparison(function) {
+                Some(comparison) => self.compare_arrays(comparison, &left, &element)?,
+                None => kernels::call(function.name, &[&left, &element], self.rows)?
+                    .map(|found| lazy::truth(found, self.rows)),
+            };
+            let Some(found) = found else { return Ok(None) };
+            result = match all {
+                true => boolean::and_kleene(&result, &found)?,
+                false => boolean::or_kleene(&result, &found)?,
+            };
+        }
+        bools(result).map(Some)
+    }
+
+    /// Converts texts to a type.
+    fn parse(&self, texts: &Column, ty: Type) -> Result<Column> {
+        let (mut results, mut room) = (Vec::with_capacity(self.rows), ColumnRoom::new());
+        let mut push = |text: Option<&str>| -> Result<()> {
+            let value = text.map(|text| crate::types::input(ty, text, self.context.session));
+            results.push(room.take(value.transpose().map_err(outward)?.unwrap_or_default())?);
+            Ok(())
+        };
+        match (texts, Values::of(texts)) {
+            (Column::Array(array, Form::Text), _) => array.as_string::<i32>().iter().try_for_each(push)?,
+            (_, values) => (0..self.rows).try_for_each(|row| push(values.get(row).as_str()))?,
+        }
+        Ok(Column::Datums(results))
+    }
+
     fn compare(&self, comparison: Comparison, left: Column, right: Column) -> Result<Column> {
         if let Some(result) = self.compare_arrays(comparison, &left, &right)? {
             return bools(result);
@@ -156,9 +239,6 @@ impl Vectors<'_> {
 
     /// Compares by Arrow's kernels if both sides have the same ordered form.
     fn compare_arrays(&self, comparison: Comparison, left: &Column, right: &Column) -> Result<Option<BooleanArray>> {
-        if let (Some(left), Some(right)) = (Operand::of(left), Operand::of(right)) {
-            return Ok(Some(decimal::compare(comparison, &left, &right, self.rows)));
-        }
         let single = |value: &Datum, form: Form| -> Option<ArrayRef> {
             let mut builder = ArrayBuilder::new(form, 1);
             builder.push(value).ok()?;
@@ -237,25 +317,6 @@ impl Vectors<'_> {
         }
     }
 
-    fn kleene(&self, operands: &[Node], is_and: bool) -> Result<Column> {
-        let mut result: Option<BooleanArray> = None;
-        for operand in operands {
-            let array = match self.column(operand)? {
-                Column::Array(array, Form::Bool) => array.as_boolean().clone(),
-                other => {
-                    let values = Values::of(&other);
-                    (0..self.rows).map(|row| values.get(row).as_bool()).collect()
-                }
-            };
-            result = Some(match result {
-                None => array,
-                Some(known) if is_and => boolean::and_kleene(&known, &array)?,
-                Some(known) => boolean::or_kleene(&known, &array)?,
-            });
-        }
-        bools(result.unwrap_or_else(|| BooleanArray::from(vec![is_and; self.rows])))
-    }
-
     /// A call for all rows: arguments as columns, then the function row by row, without walking the tree again.
     fn call(&self, call: &Call) -> Result<Column> {
         let args = call
@@ -263,7 +324,7 @@ impl Vectors<'_> {
             .iter()
             .map(|arg| self.column(arg))
             .collect::<Result<Vec<_>>>()?;
-        if let Some(column) = self.shortcut(call, &args)? {
+        if let Some(column) = kernels::call(call.function.name, &args.iter().collect::<Vec<_>>(), self.rows)? {
             return Ok(column);
         }
         let values: Vec<Values<'_>> = args.iter().map(Values::of).collect();
@@ -288,68 +349,9 @@ impl Vectors<'_> {
         }
         Ok(Column::Datums(results))
     }
-
-    /// Common functions over arrays.
-    fn shortcut(&self, call: &Call, args: &[Column]) -> Result<Option<Column>> {
-        let operation = match call.function.name {
-            "numeric_add" => Some(Operation::Add),
-            "numeric_sub" => Some(Operation::Subtract),
-            "numeric_mul" => Some(Operation::Multiply),
-            _ => None,
-        };
-        if let (Some(operation), [left, right]) = (operation, args)
-            && let (Some(left), Some(right)) = (Operand::of(left), Operand::of(right))
-        {
-            let array = operation.apply(&left, &right, self.rows);
-            let array = array.map_err(|error| outward(error.into()))?;
-            return Ok(Some(Column::Array(array, Form::Numeric)));
-        }
-        match (call.function.name, args) {
-            ("float8pl", [Column::Array(left, Form::Float8), Column::Array(right, Form::Float8)]) => {
-                self.floats(left, right, |left, right| left + right)
-            }
-            ("float8mi", [Column::Array(left, Form::Float8), Column::Array(right, Form::Float8)]) => {
-                self.floats(left, right, |left, right| left - right)
-            }
-            ("jsonb_object_field_text", [Column::Array(array, Form::Jsonb), Column::Constant(Datum::Text(key))]) => {
-                let mut builder = arrow::array::StringBuilder::with_capacity(self.rows, self.rows * 16);
-                for document in array.as_binary::<i32>() {
-                    match document
-                        .and_then(|bytes| JsonRef::from_trusted_bytes(bytes).get(key))
-                        .and_then(JsonRef::to_text)
-                    {
-                        Some(text) => builder.append_value(text),
-                        None => builder.append_null(),
-                    }
-                }
-                Ok(Some(Column::Array(Arc::new(builder.finish()), Form::Text)))
-            }
-            ("jsonb_object_field", [Column::Array(array, Form::Jsonb), Column::Constant(Datum::Text(key))]) => {
-                let mut builder = arrow::array::BinaryBuilder::with_capacity(self.rows, self.rows * 16);
-                for document in array.as_binary::<i32>() {
-                    match document.and_then(|bytes| JsonRef::from_trusted_bytes(bytes).get(key)) {
-                        Some(value) => builder.append_value(value.as_bytes()),
-                        None => builder.append_null(),
-                    }
-                }
-                Ok(Some(Column::Array(Arc::new(builder.finish()), Form::Jsonb)))
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Float arithmetic, unless some result leaves the finite numbers: then the function itself decides, row by row.
-    fn floats(&self, left: &ArrayRef, right: &ArrayRef, operation: impl Fn(f64, f64) -> f64) -> Result<Option<Column>> {
-        let (left, right) = (left.as_primitive::<Float64Type>(), right.as_primitive::<Float64Type>());
-        let result: PrimitiveArray<Float64Type> = arrow::compute::binary(left, right, operation)?;
-        if result.iter().flatten().any(|value| !value.is_finite()) {
-            return Ok(None);
-        }
-        Ok(Some(Column::Array(Arc::new(result), Form::Float8)))
-    }
 }
 
-fn kernel(
+pub(crate) fn kernel(
     comparison: Comparison,
     left: &dyn arrow::array::Datum,
     right: &dyn arrow::array::Datum,
@@ -375,7 +377,22 @@ pub(crate) fn cannot_raise(node: &Node) -> bool {
         Node::Compare { left, right, .. } => cannot_raise(left) && cannot_raise(right),
         Node::And(operands) | Node::Or(operands) => operands.iter().all(cannot_raise),
         Node::Not(operand) | Node::IsNull { operand, .. } | Node::IsTruth { operand, .. } => cannot_raise(operand),
+        Node::Call(call) => kernels::is_comparison(call.function.name) && call.args.iter().all(cannot_raise),
         _ => false,
+    }
+}
+
+/// Whether a node has one value for all rows of a batch.
+fn is_constant(node: &Node) -> bool {
+    match node {
+        Node::Literal(_) | Node::Parameter(_) | Node::Outer(_) => true,
+        Node::Slot(_) | Node::Inner(_) | Node::Placeholder | Node::Subquery(_) => false,
+        Node::Call(call) if call.memo.is_some() => false,
+        _ => {
+            let mut is_same = true;
+            node.for_each_child(&mut |child| is_same = is_same && is_constant(child));
+            is_same
+        }
     }
 }
 
