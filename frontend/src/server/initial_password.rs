@@ -8,12 +8,10 @@ use planner::SqlResult;
 use planner::catalog::BOOTSTRAP_ROLE;
 
 use super::access::Access;
+use super::own_session::{OwnSession, quoted};
 use super::run::is_passing;
 use super::secrets;
-use crate::session::notify::Notifier;
-use crate::session::settings::Settings;
-use crate::session::shared::{Identity, Shared, now};
-use crate::session::{Body, Services, Session};
+use crate::session::Services;
 
 const VARIABLE: &str = "CAMBIUM_INITIAL_PASSWORD";
 /// Pause before the change is tried again: nodes that start together may all make it.
@@ -51,41 +49,12 @@ impl InitialPassword {
             return Ok(());
         };
         // A verifier has no quotes.
-        let text = format!(
-            "ALTER ROLE \"{}\" PASSWORD '{}'",
-            role.name.replace('"', "\"\""),
-            self.0
-        );
+        let text = format!("ALTER ROLE {} PASSWORD '{}'", quoted(&role.name), self.0);
         let database = catalog.databases.values().next();
-        let identity = Identity {
-            id: services.registry.reserve_for_superuser()?,
-            secret: rand::random(),
-            database: database.map(|database| database.name.clone()).unwrap_or_default(),
-            client: None,
-            server: None,
-            started: now(),
-        };
-        let (id, settings) = (identity.id, Settings::of_role(role.id, &catalog));
-        let shared = Shared::new(identity, settings, catalog.clone(), Arc::downgrade(services));
-        let (sender, _queue) = Notifier::queue();
-        let mut session = Session::new(Arc::new(shared), services.clone(), sender);
-        let result = Box::pin(execute(&mut session, &text)).await;
-        Box::pin(session.close()).await;
-        services.registry.leave(id);
-        result
+        let mut session = OwnSession::open(services, &catalog, database.map_or("", |database| &database.name))?;
+        let work = session.run(&text).await;
+        session.close(work).await
     }
-}
-
-/// Runs DDL, and commits it.
-async fn execute(session: &mut Session, text: &str) -> SqlResult<()> {
-    for statement in session.parse(text)? {
-        let Body::Query(parsed) = &statement.body else {
-            unreachable!("ALTER ROLE is a statement for the planner");
-        };
-        let prepared = session.bind(parsed, 0, &[]).await?;
-        session.run(parsed, &prepared, [].into()).await?;
-    }
-    session.end_implicit().await
 }
 
 /// Warns if passwords are demanded and no superuser has one.

@@ -3,6 +3,7 @@
 pub mod access;
 pub mod admin;
 mod authorize;
+mod auto_analyze;
 mod bounds;
 pub mod credentials;
 pub mod damage;
@@ -18,6 +19,7 @@ pub(crate) mod node_credentials;
 pub mod node_port;
 pub mod options;
 pub mod overload;
+mod own_session;
 mod reload;
 pub mod repair;
 pub mod run;

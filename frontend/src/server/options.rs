@@ -131,6 +131,9 @@ pub struct Start {
     /// Seconds old versions of rows are kept for readers.
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub retention_seconds: u64,
+    /// Seconds between two looks for tables that have changed enough to be analyzed; 0 turns automatic ANALYZE off.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    pub analyze_interval_seconds: u32,
     /// Free space on the device of the data directory, in MiB, below which writes are refused (53100) unless they make room.
     #[arg(long, value_name = "MIB", default_value_t = 256)]
     pub free_space_reserve_mib: u64,

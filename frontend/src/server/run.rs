@@ -17,6 +17,7 @@ use txn::network::{self, Network, NetworkError};
 use txn::{DeadlockPolicy, Node, NodeConfig};
 
 use super::access::OFF;
+use super::auto_analyze::AutoAnalyze;
 use super::bounds::Bounds;
 use super::http_port::HttpPort;
 use super::initial_password::{InitialPassword, warn_if_locked_out};
@@ -162,6 +163,7 @@ pub struct Running {
     paging: JoinHandle<()>,
     _scrub: storage::engine::Scrub,
     reloading: JoinHandle<()>,
+    analyzing: Option<AutoAnalyze>,
 }
 
 impl Running {
@@ -257,7 +259,9 @@ impl Running {
         server.services.planner.node.maybe_upgrade_alone().await;
         let accepting = tokio::spawn(accept(sql, server.clone()));
         is_ready.store(true, Ordering::Release);
+        let interval = Duration::from_secs(start.analyze_interval_seconds.into());
         Ok(Running {
+            analyzing: (!interval.is_zero()).then(|| AutoAnalyze::start(&server.services, interval)),
             _scrub: start.damage.scrub(&server.services.planner.node)?,
             sql: sql_address,
             http: http_address,
@@ -279,6 +283,7 @@ impl Running {
     fn refuse_clients(&self) {
         self.is_ready.store(false, Ordering::Release);
         self.accepting.abort();
+        self.analyzing.iter().for_each(AutoAnalyze::stop);
     }
 
     /// Takes no more clients, and ends all sessions.

@@ -2,6 +2,7 @@
 
 mod access_paths;
 mod advisory_locks;
+mod auto_analyze;
 mod bulk_loads;
 mod catalogs;
 mod column_cache;
