@@ -30,6 +30,9 @@ struct Options {
     /// Only workloads whose name contains one of these.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
+    /// The scale factor of TPC-H.
+    #[arg(long, default_value_t = 0.2)]
+    tpch_scale: f64,
     /// The `cambium` binary; by default the one built beside this program.
     #[arg(long)]
     cambium: Option<PathBuf>,
@@ -55,6 +58,7 @@ fn main() -> Result<()> {
         rounds: options.rounds.max(1),
         seconds: options.seconds.max(1),
         only: options.only,
+        tpch_scale: options.tpch_scale,
         binary,
         data,
     };

@@ -5,12 +5,16 @@ mod cluster;
 mod documents;
 mod locks;
 mod pgbench_tables;
+mod queue;
 mod scan;
 mod shop;
+mod summary;
+mod sysbench;
 mod tpch;
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 
@@ -26,6 +30,8 @@ pub struct Plan {
     pub seconds: u64,
     /// Only workloads whose name contains one of these; all when empty.
     pub only: Vec<String>,
+    /// The scale factor of TPC-H.
+    pub tpch_scale: f64,
     /// The `cambium` binary.
     pub binary: PathBuf,
     /// Where data directories are made.
@@ -85,6 +91,17 @@ impl Pair {
         self.both()
             .into_iter()
             .try_for_each(|server| server.sql(text).map(drop))
+    }
+
+    /// Does something once on each side, and reports the time that it took.
+    fn time(&self, name: &str, report: &mut Report, work: impl Fn(&Server) -> Result<()>) -> Result<()> {
+        let seconds = |server: &Server| {
+            let started = Instant::now();
+            work(server).map(|()| started.elapsed().as_secs_f64())
+        };
+        let times = (seconds(&self.postgres)?, seconds(&self.cambium)?);
+        report.pairs(name, "s", vec![times], false, None);
+        Ok(())
     }
 
     /// Runs a load on both sides, round by round, and reports rates and the servers' CPU for a transaction.
@@ -156,13 +173,15 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 11] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 13] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
         ("scan", scan::run),
         ("shop", shop::run),
         ("tpch", tpch::run),
+        ("queue", queue::run),
+        ("sysbench", sysbench::run),
         ("locks", locks::run),
         ("cluster", cluster::run),
         ("sharded", cluster::run_sharded),

@@ -1,18 +1,12 @@
-//! The everyday queries of a shop, each alone with one client.
+//! The everyday queries of a shop.
 
-use std::time::Instant;
+use anyhow::{Context, Result};
 
-use anyhow::{Context, Result, ensure};
-
-use super::{Pair, Plan};
-use crate::pgbench::{self, Length, Load, Script};
+use super::{Pair, Plan, summary};
 use crate::report::Report;
 
 const SCHEMA: &str = include_str!("../../sql/shop_schema.sql");
 const QUERIES: &str = include_str!("../../sql/shop_queries.sql");
-
-/// A query that answers faster than this is repeated for a second; a slower one runs three times.
-const QUICK_SECONDS: f64 = 0.3;
 
 /// Reports each query, the geometric mean and the worst.
 ///
@@ -23,50 +17,10 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
     SCHEMA
         .split_terminator(";\n")
         .try_for_each(|statement| pair.sql(statement))?;
-    let mut all = Vec::new();
+    let mut queries = Vec::new();
     for line in QUERIES.lines().filter(|line| !line.starts_with("--")) {
         let (query, name) = line.split_once(" -- ").context("a query has a name")?;
-        let rates = measure(plan, &pair, query).context(name)?;
-        report.pairs(&format!("shop: {name}"), "/s", rates.clone(), true, None);
-        all.push(rates);
+        queries.push((name.to_owned(), query.to_owned()));
     }
-    let of_round = |round: usize| all.iter().map(move |rates| rates[round]);
-    let mean = |round: usize| {
-        let logs = of_round(round).fold((0.0, 0.0), |sums, rates| (sums.0 + rates.0.ln(), sums.1 + rates.1.ln()));
-        ((logs.0 / all.len() as f64).exp(), (logs.1 / all.len() as f64).exp())
-    };
-    let worst = |round: usize| of_round(round).min_by(|a, b| (a.1 / a.0).total_cmp(&(b.1 / b.0)));
-    report.pairs(
-        "shop: geometric mean",
-        "/s",
-        (0..plan.rounds).map(mean).collect(),
-        true,
-        None,
-    );
-    report.pairs(
-        "shop: worst",
-        "/s",
-        (0..plan.rounds).filter_map(worst).collect(),
-        true,
-        None,
-    );
-    Ok(())
-}
-
-/// The rates of both servers in each round.
-fn measure(plan: &Plan, pair: &Pair, query: &str) -> Result<Vec<(f64, f64)>> {
-    let started = Instant::now();
-    let (postgres, cambium) = (pair.postgres.sql(query)?, pair.cambium.sql(query)?);
-    ensure!(postgres == cambium, "the answers differ:\n{postgres}\nand\n{cambium}");
-    let load = Load {
-        length: match started.elapsed().as_secs_f64() < QUICK_SECONDS {
-            true => Length::Seconds(1),
-            false => Length::Transactions(3),
-        },
-        ..plan.load(1, "simple", Script::Text(query.into()))
-    };
-    let rate = |server| pgbench::run(server, &load).map(|run| run.rate);
-    (0..plan.rounds)
-        .map(|_| Ok((rate(&pair.postgres)?, rate(&pair.cambium)?)))
-        .collect()
+    summary::compare(plan, &pair, "shop", &queries, report)
 }
