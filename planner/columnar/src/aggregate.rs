@@ -136,7 +136,8 @@ impl Hash for AggregateCall {
 
 impl AggregateUDFImpl for AggregateCall {
     fn name(&self) -> &str {
-        self.program.as_ref().map_or("first", |program| program.function.name)
+        // DataFusion knows `min` and `max` by name, and evaluates them after each batch, which would empty our states.
+        "cambium_aggregate"
     }
 
     fn signature(&self) -> &Signature {

@@ -33,7 +33,8 @@ const FILL: &str = "
     FROM generate_series($FROM, $TO) AS g(i)";
 
 /// Queries for which nodes send each other rows: joins of two large tables, and aggregations with many groups.
-const EXCHANGES: [&str; 24] = [
+const EXCHANGES: [&str; 25] = [
+    "SELECT min(id), max(number) FROM sale JOIN receipt ON number = id",
     "SELECT count(*), sum(id), max(number) FROM sale JOIN receipt ON number = id",
     "SELECT count(*), sum(id), sum(number) FROM sale JOIN receipt ON amount = id::numeric",
     "SELECT count(*), count(number), sum(id) FROM sale LEFT JOIN receipt ON clerk = id",

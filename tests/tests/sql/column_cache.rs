@@ -66,6 +66,8 @@ fn queries() -> Vec<String> {
         )
     });
     let others = [
+        "SELECT min(big), max(day), max(name) FROM @ WHERE small > 0",
+        "SELECT max(big) FROM @ a WHERE EXISTS (SELECT FROM @ b WHERE b.small = a.id)",
         "SELECT price, count(*) FROM @ GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 9",
         "SELECT * FROM @ WHERE price > 484 ORDER BY id",
         "SELECT count(*) FROM @ a JOIN @ b ON a.price = b.rate * 100 AND b.id < 100",
