@@ -54,6 +54,7 @@ pub use advance::Phase;
 pub use founders::{can_found, founders};
 pub use relocate::relocate;
 pub use step::{End, Move, Step};
+pub use target::wanted;
 pub use view::{Cluster, GroupView, Limits, NodeState, NodeView};
 
 use crate::types::{GroupId, NodeId};

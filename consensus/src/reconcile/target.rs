@@ -26,7 +26,7 @@ pub(super) fn meta_count(cluster: &Cluster) -> usize {
 }
 
 /// Where replicas should be, for nodes and groups as they are.
-pub(super) fn wanted(cluster: &Cluster) -> Placement {
+pub fn wanted(cluster: &Cluster) -> Placement {
     let members = cluster.members();
     // A group that was never placed begins where it is.
     let mut before = cluster.wanted.clone();

@@ -377,7 +377,11 @@ fn overview_here(node: &Arc<NodeInner>, is_complete: bool) -> Result<Overview, T
         known.nodes.insert(own, alone);
     }
     node.cluster.hear(own, service::report(node));
-    let (cluster, _) = node.cluster.view(node, &known);
+    let (mut cluster, _) = node.cluster.view(node, &known);
+    if is_complete {
+        // The recorded placement lags a round behind a node's new state, and would show no move to come.
+        cluster.wanted = consensus::reconcile::wanted(&cluster);
+    }
     let shards = known.shards(&node.placement);
     let told = (node.cluster.reports(), node.cluster.hearsay());
     let mut overview = Overview::of((own, is_complete), (&known, &shards), &cluster, (&told.0, &told.1));
