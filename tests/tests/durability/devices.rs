@@ -232,7 +232,11 @@ async fn truncate_makes_room_on_a_full_disk() -> Result<()> {
         INSERT INTO large SELECT g, (SELECT string_agg(md5(g::text), '') FROM generate_series(1, 3000) g)
         FROM generate_series(1, 400) g";
     client.batch_execute(setup).await?;
+    // The shards apply the commit after it is answered, and flush for that. The next write then allocates a new write-ahead log,
+    // which is larger than this test's reserve allows for.
+    client.batch_execute("SELECT count(*) FROM large").await?;
     let mut id = 0;
+    until(&client, &mut id, "").await?;
     // Shortening the logs is the first thing that a node does for room. That is used up too.
     let started = Instant::now();
     let mut quiet_since = Instant::now();

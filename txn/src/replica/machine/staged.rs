@@ -88,7 +88,8 @@ fn write_parts(
     staged: &Staged,
     timestamp: Timestamp,
 ) -> Result<Vec<Bytes>, TxnError> {
-    let ingested = match staged.parts >= INGESTED_PARTS_MIN {
+    // Ingesting first flushes the parts themselves, which takes as much space again.
+    let ingested = match staged.parts >= INGESTED_PARTS_MIN && !engine.below_reserve() {
         true => ingest(engine, family, staged, timestamp),
         false => write_batches(engine, family, staged, timestamp),
     };
