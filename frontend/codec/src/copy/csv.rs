@@ -18,7 +18,7 @@ pub struct Forced {
 /// # Errors
 /// 22P04 for a quote that is not closed, 22021 for bytes that are not UTF-8.
 pub fn split(line: &[u8], options: &CopyOptions, forced: &Forced) -> SqlResult<Vec<Field>> {
-    let mut fields = Vec::new();
+    let mut fields = Vec::with_capacity(forced.null.len());
     let mut at = 0;
     loop {
         let mut value = Vec::new();
@@ -41,6 +41,12 @@ fn field(
 ) -> SqlResult<bool> {
     let mut in_quote = false;
     loop {
+        let special = if in_quote { options.escape } else { options.delimiter };
+        let rest = &line[*at..];
+        let plain = rest.iter().position(|byte| *byte == special || *byte == options.quote);
+        let plain = &rest[..plain.unwrap_or(rest.len())];
+        value.extend_from_slice(plain);
+        *at += plain.len();
         let Some(&byte) = line.get(*at) else {
             return if in_quote {
                 Err(bad_format("unterminated CSV quoted field"))
@@ -53,11 +59,7 @@ fn field(
             if byte == options.delimiter {
                 return Ok(false);
             }
-            if byte == options.quote {
-                (in_quote, *was_quoted) = (true, true);
-            } else {
-                value.push(byte);
-            }
+            (in_quote, *was_quoted) = (true, true);
             continue;
         }
         let escaped = line

@@ -187,14 +187,19 @@ impl Estimator<'_> {
                 }
             }
             ExprKind::Call { function, args } => match (Prefix::of(function), args.as_slice()) {
-                (Some(prefix), [column, pattern]) => {
-                    let test = |mut programs: Vec<Program>| Some(Test::Prefix(prefix, programs.pop()?));
-                    self.share(column, &[pattern], test).unwrap_or(LIST)
+                (Some(prefix), [column, pattern]) => self.starting(column, prefix, pattern),
+                (None, [column, pattern]) if function.name == "textnlike" && !function.is_routine() => {
+                    (1.0 - self.starting(column, Prefix::Pattern, pattern) - self.nulls(column, 0.0)).max(0.0)
                 }
                 _ => OTHER,
             },
             _ => OTHER,
         }
+    }
+
+    fn starting(&self, column: &Expr, prefix: Prefix, pattern: &Expr) -> f64 {
+        let test = |mut programs: Vec<Program>| Some(Test::Prefix(prefix, programs.pop()?));
+        self.share(column, &[pattern], test).unwrap_or(LIST)
     }
 }
 

@@ -18,6 +18,8 @@ use crate::relational::runtime::{Frame, Runtime};
 
 /// Most runs of the right side that are remembered.
 const REMEMBERED_RUNS_MAX: usize = 1024;
+/// Runs that are not looked up after the remembered ones were hardly used: their outer values may be large documents.
+const PAUSED_RUNS: usize = 16 * REMEMBERED_RUNS_MAX;
 /// Rows beyond which a run is not remembered.
 const REMEMBERED_ROWS_MAX: usize = 4096;
 
@@ -58,6 +60,8 @@ impl Plan for DependentJoinPlan {
             left_at: 0,
             run: None,
             remembered: AHashMap::new(),
+            hit_count: 0,
+            paused_count: 0,
             reservation: Reservation::new(runtime),
         }))
     }
@@ -79,6 +83,9 @@ struct DependentJoin {
     left_at: usize,
     run: Option<Run>,
     remembered: AHashMap<KeyValues, Arc<Batch>>,
+    /// How often one of those was used.
+    hit_count: usize,
+    paused_count: usize,
     reservation: Reservation,
 }
 
@@ -171,6 +178,9 @@ impl Operator for DependentJoin {
                             self.reservation.count_values(rows.values());
                             self.remembered.insert(key, Arc::new(rows));
                             if self.remembered.len() > REMEMBERED_RUNS_MAX || !self.reservation.fits(Allowance::Hash) {
+                                if std::mem::take(&mut self.hit_count) < self.remembered.len() / 16 {
+                                    self.paused_count = PAUSED_RUNS;
+                                }
                                 self.remembered.clear();
                                 self.reservation.release();
                             }
@@ -201,8 +211,10 @@ impl DependentJoin {
             .eval_into(&plan.outer, self.batch.row(self.left_at), &mut outer)
             .await?;
         let width = plan.right.layout().width();
-        let key = plan.remember.then(|| KeyValues::exact(&outer));
+        self.paused_count = self.paused_count.saturating_sub(1);
+        let key = (plan.remember && self.paused_count == 0).then(|| KeyValues::exact(&outer));
         if let Some(rows) = key.as_ref().and_then(|key| self.remembered.get(key)) {
+            self.hit_count += 1;
             return Ok(Run {
                 operator: None,
                 rows: rows.clone(),
