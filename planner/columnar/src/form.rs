@@ -52,6 +52,7 @@ pub enum Form {
     /// Encoded values of any type.
     Stored,
     /// The mantissas of numerics of this scale, as Int64. Only scans and expressions hold it, and no batch.
+    #[serde(skip)]
     Scaled(u8),
 }
 

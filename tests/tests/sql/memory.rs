@@ -250,9 +250,9 @@ async fn a_transaction_larger_than_the_pool_commits() -> Result<()> {
     let keys: Vec<String> = (1..=500).map(|id| id.to_string()).collect();
     let by_key = format!("{total} WHERE id IN ({})", keys.join(", "));
     expect(&client, &[(insert, "done"), (total, "50000000"), (&by_key, "50000000")]).await;
-    // Giving the rows other keys holds all of them in memory.
+    // Giving the rows other keys sorts them on disk.
     let rekey = "ALTER TABLE page DROP CONSTRAINT page_pkey";
-    expect(&client, &[(rekey, "53200"), (total, "50000000")]).await;
+    expect(&client, &[(rekey, "done"), (total, "50000000")]).await;
     Ok(())
 }
 
