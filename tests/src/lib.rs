@@ -19,6 +19,9 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, bail};
 use tokio_postgres::{Client, NoTls};
 
+/// The option for tests whose plans must not change at a moment that they do not choose.
+pub const NO_AUTO_ANALYZE: &str = "--analyze-interval-seconds=0";
+
 /// Compiles `shims/NAME.c` into a library for LD_PRELOAD in a folder. Without a C compiler, calls [`skip`] and returns `None`.
 ///
 /// # Panics

@@ -148,7 +148,7 @@ async fn drain<T>(mut rows: impl Stream<Item = Result<T, Error>> + Unpin) -> (us
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shared_queries_give_what_one_node_gives() -> Result<()> {
-    let mut cluster = Cluster::alone(&[]).await?;
+    let mut cluster = Cluster::alone(&[tests::NO_AUTO_ANALYZE]).await?;
     let first = cluster.connect(1).await?;
     fill(&first).await?;
     let mut expected = Vec::new();
@@ -403,7 +403,7 @@ async fn sent(cluster: &Cluster) -> Result<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conditions_go_to_rows_that_the_node_of_the_session_has_no_replica_of() -> Result<()> {
-    let mut cluster = Cluster::alone(&["--shards", "1"]).await?;
+    let mut cluster = Cluster::alone(&["--shards", "1", tests::NO_AUTO_ANALYZE]).await?;
     for _ in [2, 3] {
         cluster.join(1).await?;
     }

@@ -109,7 +109,7 @@ async fn compare(client: &Client, queries: &[String]) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn both_engines_agree_over_cached_columns() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let server = Server::start_with(directory.path(), &["--shards", "1"])?;
+    let server = Server::start_with(directory.path(), &["--shards", "1", tests::NO_AUTO_ANALYZE])?;
     let client = server.connect().await?;
     client.batch_execute(TABLES).await?;
     compare(&client, &queries()).await?;
@@ -132,7 +132,7 @@ async fn cached_columns_follow_writes_and_definitions() -> Result<()> {
     ];
     for shards in ["1", "3"] {
         let directory = tempfile::tempdir()?;
-        let server = Server::start_with(directory.path(), &["--shards", shards])?;
+        let server = Server::start_with(directory.path(), &["--shards", shards, tests::NO_AUTO_ANALYZE])?;
         let (client, past) = (server.connect().await?, server.connect().await?);
         client.batch_execute(TABLES).await?;
         compare(&client, &queries).await?;

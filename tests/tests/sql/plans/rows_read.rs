@@ -99,7 +99,7 @@ async fn reads_few_rows(client: &Client, query: &str, expected: &[String]) -> Re
 #[tokio::test(flavor = "multi_thread")]
 async fn few_rows_are_read_for_few_rows() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let server = Server::start(&directory.path().join("data"))?;
+    let server = Server::start_with(&directory.path().join("data"), &[tests::NO_AUTO_ANALYZE])?;
     let (client, plain) = (server.connect().await?, server.connect().await?);
     client.batch_execute(TABLES).await?;
     plain.batch_execute("SET cambium.index_scans = off").await?;
