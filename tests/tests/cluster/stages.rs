@@ -34,7 +34,6 @@ const FILL: &str = "
 
 /// Queries for which nodes send each other rows: joins of two large tables, and aggregations with many groups.
 const EXCHANGES: [&str; 25] = [
-    "SELECT min(id), max(number) FROM sale JOIN receipt ON number = id",
     "SELECT count(*), sum(id), max(number) FROM sale JOIN receipt ON number = id",
     "SELECT count(*), sum(id), sum(number) FROM sale JOIN receipt ON amount = id::numeric",
     "SELECT count(*), count(number), sum(id) FROM sale LEFT JOIN receipt ON clerk = id",
@@ -59,6 +58,7 @@ const EXCHANGES: [&str; 25] = [
     "SELECT sum(1 / (number - 20000)) FROM sale JOIN receipt ON number = id",
     "SELECT count(*) FROM sale JOIN receipt ON number = id WHERE 1 / (id - 777) < 5",
     "SELECT at, sum(1 / (id - 30000)) FROM sale GROUP BY at ORDER BY at LIMIT 1",
+    "SELECT min(id), max(number) FROM sale JOIN receipt ON number = id",
 ];
 
 /// Queries whose rows are in a defined order.
