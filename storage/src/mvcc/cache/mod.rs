@@ -74,11 +74,6 @@ pub struct Written {
     pub version: Bytes,
 }
 
-/// Bytes in the row caches and in the column caches of the process.
-pub fn cached_bytes() -> (usize, usize) {
-    (rows::size(), columns::size())
-}
-
 impl Default for ReadCache {
     fn default() -> Self {
         caches::register(Caches {
