@@ -186,6 +186,18 @@ impl GroupState {
         }
     }
 
+    /// As [`Accumulator::remove`].
+    pub fn remove(&mut self, args: &[Datum]) -> bool {
+        match self {
+            GroupState::Count(count) => {
+                *count -= 1;
+                true
+            }
+            GroupState::Direct(accumulator) => accumulator.remove(args),
+            GroupState::Buffered { .. } => false,
+        }
+    }
+
     /// The result.
     pub fn finish(&mut self, aggregate: &AggregateProgram, context: &EvalContext<'_>) -> SqlResult<Datum> {
         match self {

@@ -60,6 +60,11 @@ impl Accumulator for Extreme {
         Ok(())
     }
 
+    fn remove(&mut self, args: &[Datum]) -> bool {
+        let is_other = |(best, value)| compare::datums(best, value).is_ok_and(|order| order.is_ne());
+        !self.is_padded && self.best.as_ref().zip(args.first()).is_some_and(is_other)
+    }
+
     fn finish(&self) -> SqlResult<Datum> {
         Ok(self.best.clone().unwrap_or(Datum::Null))
     }
@@ -92,11 +97,47 @@ impl Accumulator for Fold {
     }
 }
 
-/// AND or OR of two booleans.
-pub fn logical(a: &Datum, b: &Datum, is_and: bool) -> SqlResult<Datum> {
-    match (a, b) {
-        (Datum::Bool(a), Datum::Bool(b)) => Ok(Datum::Bool(if is_and { *a && *b } else { *a || *b })),
-        (_, other) => Err(mismatch("boolean", other)),
+/// bool_and and bool_or.
+pub struct Logical {
+    false_count: i64,
+    true_count: i64,
+    is_and: bool,
+}
+
+impl Logical {
+    pub fn new(is_and: bool) -> Self {
+        Self {
+            false_count: 0,
+            true_count: 0,
+            is_and,
+        }
+    }
+
+    fn count(&mut self, args: &[Datum], by: i64) -> SqlResult<()> {
+        match at(args, 0)? {
+            Datum::Bool(true) => self.true_count += by,
+            Datum::Bool(false) => self.false_count += by,
+            other => return Err(mismatch("boolean", other)),
+        }
+        Ok(())
+    }
+}
+
+impl Accumulator for Logical {
+    fn add(&mut self, args: &[Datum]) -> SqlResult<()> {
+        self.count(args, 1)
+    }
+
+    fn remove(&mut self, args: &[Datum]) -> bool {
+        self.count(args, -1).is_ok()
+    }
+
+    fn finish(&self) -> SqlResult<Datum> {
+        Ok(match (self.false_count, self.true_count) {
+            (0, 0) => Datum::Null,
+            (false_count, _) if self.is_and => Datum::Bool(false_count == 0),
+            (_, true_count) => Datum::Bool(true_count > 0),
+        })
     }
 }
 

@@ -1,5 +1,7 @@
 //! sum and avg.
 
+use std::cmp::Ordering;
+
 use storage::{Datum, Interval, Numeric};
 
 use super::at;
@@ -61,6 +63,15 @@ impl Accumulator for IntegerSum {
         Ok(())
     }
 
+    fn remove(&mut self, args: &[Datum]) -> bool {
+        let Some(value) = args.first().and_then(Datum::as_i64) else {
+            return false;
+        };
+        self.sum -= i128::from(value);
+        self.count -= 1;
+        true
+    }
+
     fn finish(&self) -> SqlResult<Datum> {
         if self.count == 0 {
             return Ok(Datum::Null);
@@ -77,6 +88,8 @@ impl Accumulator for IntegerSum {
 pub struct NumericSum {
     sum: Numeric,
     count: i64,
+    /// How many of the values have the scale of the sum.
+    finest_count: i64,
     is_average: bool,
 }
 
@@ -85,6 +98,7 @@ impl NumericSum {
     pub fn sum() -> Self {
         Self {
             sum: Numeric::ZERO,
+            finest_count: 0,
             count: 0,
             is_average: false,
         }
@@ -102,11 +116,28 @@ impl NumericSum {
 impl Accumulator for NumericSum {
     fn add(&mut self, args: &[Datum]) -> SqlResult<()> {
         match at(args, 0)? {
-            Datum::Numeric(value) => self.sum = self.sum.add(value)?,
+            Datum::Numeric(value) => {
+                match value.scale().cmp(&self.sum.scale()) {
+                    Ordering::Greater => self.finest_count = 1,
+                    Ordering::Equal => self.finest_count += 1,
+                    Ordering::Less => {}
+                }
+                self.sum = self.sum.add(value)?;
+            }
             other => return Err(mismatch("numeric", other)),
         }
         self.count += 1;
         Ok(())
+    }
+
+    fn remove(&mut self, args: &[Datum]) -> bool {
+        let Some(Datum::Numeric(value)) = args.first() else {
+            return false;
+        };
+        self.count -= 1;
+        self.finest_count -= i64::from(value.scale() == self.sum.scale());
+        let is_exact = self.sum.is_finite() && self.finest_count > 0;
+        is_exact && self.sum.sub(value).map(|rest| self.sum = rest).is_ok()
     }
 
     fn finish(&self) -> SqlResult<Datum> {
@@ -176,6 +207,14 @@ impl Accumulator for IntervalSum {
         }
         self.count += 1;
         Ok(())
+    }
+
+    fn remove(&mut self, args: &[Datum]) -> bool {
+        let Some(Datum::Interval(value)) = args.first() else {
+            return false;
+        };
+        self.count -= 1;
+        interval::subtract(self.sum, *value).map(|rest| self.sum = rest).is_ok()
     }
 
     fn finish(&self) -> SqlResult<Datum> {

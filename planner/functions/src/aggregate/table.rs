@@ -1,7 +1,7 @@
 //! Aggregates and window functions.
 
 use super::collect::{BytesJoin, Elements, Stack, StringJoin};
-use super::fold::{Count, Extreme, Fold, bits, logical};
+use super::fold::{Count, Extreme, Fold, Logical, bits};
 use super::ordered::{Hypothetical, Mode, Percentile, Position};
 use super::pairs::{Pairs, Relation};
 use super::spread::{ExactSpread, FloatSpread, Spread};
@@ -66,9 +66,9 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     aggregate(3526, "max", &[ANYENUM], ANYENUM, |types| Box::new(Extreme::new(types, true))),
     aggregate(2798, "min", &[TID], TID, |types| Box::new(Extreme::new(types, false))),
     aggregate(5100, "min", &[XID8], XID8, |types| Box::new(Extreme::new(types, false))),
-    aggregate(2517, "bool_and", &[BOOL], BOOL, |_| Box::new(Fold::new(|a, b| logical(a, b, true)))),
-    aggregate(2519, "every", &[BOOL], BOOL, |_| Box::new(Fold::new(|a, b| logical(a, b, true)))),
-    aggregate(2518, "bool_or", &[BOOL], BOOL, |_| Box::new(Fold::new(|a, b| logical(a, b, false)))),
+    aggregate(2517, "bool_and", &[BOOL], BOOL, |_| Box::new(Logical::new(true))),
+    aggregate(2519, "every", &[BOOL], BOOL, |_| Box::new(Logical::new(true))),
+    aggregate(2518, "bool_or", &[BOOL], BOOL, |_| Box::new(Logical::new(false))),
     aggregate(2236, "bit_and", &[INT2], INT2, |_| Box::new(Fold::new(|a, b| bits(a, b, |x, y| x & y)))),
     aggregate(2238, "bit_and", &[INT4], INT4, |_| Box::new(Fold::new(|a, b| bits(a, b, |x, y| x & y)))),
     aggregate(2240, "bit_and", &[INT8], INT8, |_| Box::new(Fold::new(|a, b| bits(a, b, |x, y| x & y)))),

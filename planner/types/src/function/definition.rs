@@ -101,6 +101,11 @@ pub trait Accumulator: Send {
     fn add_with(&mut self, _session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         self.add(args)
     }
+    /// Takes back the oldest row that was added, as a window frame moves on. `false` if that cannot be done exactly; then the
+    /// state is of no more use.
+    fn remove(&mut self, _args: &[Datum]) -> bool {
+        false
+    }
     /// The result; may be called repeatedly (window frames that only grow).
     fn finish(&self) -> SqlResult<Datum>;
     /// Tells the (descending, NULLs first) of each key of WITHIN GROUP, before the first row.

@@ -139,11 +139,6 @@ impl FrameProgram {
             end: offset(end, "ending")?,
         })
     }
-
-    /// Whether the frame of every row begins at the partition's first row and no row is left out.
-    pub fn only_grows(&self) -> bool {
-        matches!(self.start, BoundProgram::Unbounded) && self.exclude == FrameExclusion::NoOthers
-    }
 }
 
 fn is_negative(value: &Datum) -> bool {

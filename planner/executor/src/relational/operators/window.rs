@@ -9,7 +9,7 @@ use storage::Datum;
 
 use crate::eval::order::{compare, integer};
 use crate::eval::{Layout, Program};
-use crate::relational::accumulate::AggregateProgram;
+use crate::relational::accumulate::{AggregateProgram, GroupState};
 use crate::relational::batch::Batch;
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::memory::Reservation;
@@ -232,9 +232,9 @@ impl WindowOperator {
         let runtime = self.evaluator.runtime.clone();
         let run_frame = self.evaluator.frame.clone();
         let frame = call.frame.resolve(&mut self.evaluator).await?;
-        let grows = call.frame.only_grows();
-        let mut state = crate::relational::accumulate::GroupState::new(aggregate);
-        let mut fed = 0;
+        let mut state = GroupState::new(aggregate);
+        // The rows that the state has, if they follow each other.
+        let mut fed = Some(0..0);
         let mut last: Option<(FrameRows, Datum)> = None;
         let mut values = Vec::with_capacity(rows.len());
         let mut work = 0usize;
@@ -244,15 +244,21 @@ impl WindowOperator {
                 values.push(value.clone());
                 continue;
             }
-            if !grows {
-                state = crate::relational::accumulate::GroupState::new(aggregate);
-                fed = 0;
+            let next = match seen.as_slice() {
+                [next] => Some(next.clone()),
+                _ => None,
+            };
+            let kept = fed
+                .zip(next.clone())
+                .and_then(|(old, new)| slide(&mut state, &args, old, new));
+            fed = next;
+            if kept.is_none() {
+                state = GroupState::new(aggregate);
             }
-            for position in seen.iter().cloned().flatten().skip(if grows { fed } else { 0 }) {
+            for position in seen.iter().flat_map(|run| run.start.max(kept.unwrap_or(0))..run.end) {
                 if let Some(args) = &args[position] {
                     state.add(aggregate, args, &*runtime.session)?;
                 }
-                fed += 1;
                 work += 1;
                 if work.is_multiple_of(8192) {
                     runtime.breathe().await?;
@@ -373,6 +379,18 @@ impl WindowOperator {
             None => Ok(Datum::Null),
         }
     }
+}
+
+/// Takes the rows that a frame has left out of its state, and returns the first row that is still to be added. `None` if the
+/// state must be made anew.
+fn slide(state: &mut GroupState, args: &[Option<Vec<Datum>>], old: Range<usize>, new: Range<usize>) -> Option<usize> {
+    let overlaps = old.start <= new.start && new.start < old.end && old.end <= new.end;
+    let is_kept = overlaps
+        && args[old.start..new.start]
+            .iter()
+            .flatten()
+            .all(|args| state.remove(args));
+    is_kept.then_some(old.end)
 }
 
 fn nth_row(seen: &[Range<usize>], mut nth: usize) -> Option<usize> {
