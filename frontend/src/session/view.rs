@@ -56,7 +56,7 @@ impl ExecutionSession for Shared {
 
     fn note_analyzed(&self, table: u32) {
         if let Some(services) = self.services.upgrade() {
-            super::statistics::note_analyzed(&services.registry, table);
+            super::statistics::note_analyzed(&services.registry, self, table);
         }
     }
 

@@ -70,6 +70,13 @@ async fn a_table_is_analyzed_once_it_has_changed_enough() -> Result<()> {
     assert_eq!(estimate(&client, table).await?, "5000");
     other.batch_execute("COMMIT").await?;
     until_estimate(&client, table, "6500").await?;
+
+    // Rows count from their commit on, also if another session has collected the counters before.
+    other.batch_execute(&format!("BEGIN; {}", fill(2000))).await?;
+    rows(&client, "TABLE pg_stat_user_tables").await?;
+    pass_a_round(&client).await?;
+    other.batch_execute("COMMIT").await?;
+    until_estimate(&client, table, "8500").await?;
     server.stop()
 }
 

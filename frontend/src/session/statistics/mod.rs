@@ -20,7 +20,7 @@ use std::collections::{HashMap, HashSet};
 
 use parking_lot::{Mutex, MutexGuard};
 use planner::catalog::{Catalog, acl};
-use planner::counters::{DatabaseStatistics, RelationEvent, StatementKey, StatementStatistics};
+use planner::counters::{DatabaseStatistics, StatementKey, StatementStatistics};
 use planner::{SqlError, SqlResult};
 use storage::Datum;
 
@@ -33,7 +33,6 @@ pub use tally::{Progress, Tally};
 
 /// Counters of relations that are kept before those of dropped ones are looked for.
 const PURGE_SLACK: usize = 1024;
-const LONG_TRANSACTION_MICROS: i64 = 500_000;
 
 /// The statistics of a node.
 pub struct Statistics(Mutex<Totals>);
@@ -93,11 +92,9 @@ impl Totals {
             self.new_count += usize::from(!database.relations.contains_key(&relation));
             database.relations.entry(relation).or_default().add(&events);
             database.counts.relations.add(&events);
-            let changes = [RelationEvent::Insert, RelationEvent::Update, RelationEvent::Delete];
-            let changed_count: u64 = changes.map(|event| events.get(event)).iter().sum();
-            if changed_count > 0 {
-                *self.changed_rows.entry(relation).or_default() += changed_count;
-            }
+        }
+        for (table, count) in tally.changed_rows.drain() {
+            *self.changed_rows.entry(table).or_default() += count;
         }
         for (key, counts) in tally.statements.drain() {
             self.statements.add(key, counts);
@@ -156,28 +153,18 @@ pub(super) fn of_database(registry: &Registry, database: u32) -> DatabaseStatist
     found.unwrap_or_else(|| totals.empty())
 }
 
-/// How many rows of each table were written since this node last analyzed it. A long transaction's are left for a later call,
-/// because ANALYZE would not see them yet.
+/// How many rows of each table committed transactions have written since this node last analyzed it.
 pub(crate) fn changed_rows(registry: &Registry) -> Vec<(u32, u64)> {
-    let (mut sessions, long_ago) = (registry.all(), now() - LONG_TRANSACTION_MICROS);
-    sessions.retain(|session| {
-        session
-            .activity
-            .lock()
-            .transaction_start
-            .is_none_or(|start| start > long_ago)
-    });
-    let mut totals = registry.statistics.0.lock();
-    sessions.iter().for_each(|session| totals.collect(session));
-    totals
+    totals(registry)
         .changed_rows
         .iter()
         .map(|(table, count)| (*table, *count))
         .collect()
 }
 
-/// Starts the count of a table's changed rows again.
-pub(super) fn note_analyzed(registry: &Registry, table: u32) {
+/// Starts the count of a table's changed rows again. The session that analyzes it sees its own too.
+pub(super) fn note_analyzed(registry: &Registry, session: &Shared, table: u32) {
+    session.tally.lock().uncommitted_rows.remove(&table);
     totals(registry).changed_rows.remove(&table);
 }
 
@@ -238,6 +225,7 @@ pub(super) fn reset(registry: &Registry, shared: &Shared, function: &str, args: 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use planner::counters::RelationEvent;
 
     #[test]
     fn counters_of_dropped_tables_go_and_those_of_uncommitted_ones_stay() {

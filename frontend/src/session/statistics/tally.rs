@@ -26,6 +26,10 @@ pub struct Tally {
     pub(super) database: u32,
     pub(super) counts: DatabaseCounts,
     pub(super) relations: HashMap<u32, RelationCounts>,
+    /// Rows of each table that the open transaction has changed.
+    pub(super) uncommitted_rows: HashMap<u32, u64>,
+    /// Those of committed transactions.
+    pub(super) changed_rows: HashMap<u32, u64>,
     pub(super) statements: HashMap<StatementKey, StatementCounts>,
     pub(super) text_bytes: usize,
     pub(super) load: Load,
@@ -40,6 +44,8 @@ impl Tally {
             database,
             counts: DatabaseCounts::default(),
             relations: HashMap::new(),
+            uncommitted_rows: HashMap::new(),
+            changed_rows: HashMap::new(),
             statements: HashMap::new(),
             text_bytes: 0,
             load: Load::default(),
@@ -113,6 +119,16 @@ impl Shared {
     pub(in crate::session) fn count_transaction(&self, is_committed: bool) {
         let is_tracked = u64::from(self.tracks_counts());
         let mut tally = self.tally.lock();
+        let Tally {
+            uncommitted_rows,
+            changed_rows,
+            ..
+        } = &mut *tally;
+        if !uncommitted_rows.is_empty() {
+            for (table, count) in uncommitted_rows.drain().filter(|_| is_committed) {
+                *changed_rows.entry(table).or_default() += count;
+            }
+        }
         if is_committed {
             tally.load.commits += 1;
             tally.counts.commits += is_tracked;
@@ -125,12 +141,14 @@ impl Shared {
     /// Counts events of a table or index.
     pub(in crate::session) fn count_relation(&self, relation: u32, event: RelationEvent, count: u64) {
         if self.tracks_counts() {
-            self.tally
-                .lock()
-                .relations
-                .entry(relation)
-                .or_default()
-                .count(event, count);
+            let mut tally = self.tally.lock();
+            tally.relations.entry(relation).or_default().count(event, count);
+            if matches!(
+                event,
+                RelationEvent::Insert | RelationEvent::Update | RelationEvent::Delete
+            ) {
+                *tally.uncommitted_rows.entry(relation).or_default() += count;
+            }
         }
     }
 
