@@ -44,6 +44,9 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the news that something is committed waits for entries to go with: by itself it costs as much as they do.
 const COMMIT_PATIENCE: Duration = Duration::from_millis(5);
+/// The same in a shard whose last entries followed each other within this time, so that more will probably come. A long scan of
+/// a follower may wait that long.
+const BUSY_COMMIT_PATIENCE: Duration = Duration::from_millis(30);
 
 /// Bytes of a snapshot in one request.
 const PIECE_BYTES: usize = 1 << 20;
@@ -254,29 +257,40 @@ fn read_piece(path: &Path, offset: u64) -> io::Result<Bytes> {
 }
 
 /// Leaves out news of commits that the next request brings too. The first request of a stream waits for nothing.
-fn sparing<S>(input: S) -> impl Stream<Item = Append>
+fn sparing<S>(input: S, busy_patience: Duration) -> impl Stream<Item = Append>
 where
     S: Stream<Item = Append> + Unpin,
 {
-    let state = (input, None::<(Append, Instant)>, true);
-    stream::unfold(state, |(mut input, mut news, is_first)| async move {
-        loop {
-            let next = match &news {
-                Some((_, until)) => tokio::time::timeout_at(*until, input.next()).await,
-                None => Ok(input.next().await),
-            };
-            match (next, news.take()) {
-                (Ok(Some(append)), before) if append.entries.is_empty() && !is_first => {
-                    let until = before.map_or_else(|| Instant::now() + COMMIT_PATIENCE, |(_, until)| until);
-                    news = Some((append, until));
+    // When entries were sent last, and how long news waits.
+    let pace = (None::<Instant>, COMMIT_PATIENCE);
+    let state = (input, pace, true);
+    stream::unfold(
+        state,
+        move |(mut input, (mut sent, mut patience), is_first)| async move {
+            let mut news = None::<(Append, Instant)>;
+            loop {
+                let next = match &news {
+                    Some((_, until)) => tokio::time::timeout_at(*until, input.next()).await,
+                    None => Ok(input.next().await),
+                };
+                match (next, news.take()) {
+                    (Ok(Some(append)), before) if append.entries.is_empty() && !is_first => {
+                        let until = before.map_or_else(|| Instant::now() + patience, |(_, until)| until);
+                        news = Some((append, until));
+                    }
+                    (Ok(Some(append)), _) | (Ok(None) | Err(_), Some((append, _))) => {
+                        if !append.entries.is_empty() {
+                            let is_busy = sent.is_some_and(|sent| sent.elapsed() < busy_patience);
+                            patience = if is_busy { busy_patience } else { COMMIT_PATIENCE };
+                            sent = Some(Instant::now());
+                        }
+                        return Some((append, (input, (sent, patience), false)));
+                    }
+                    (Ok(None) | Err(_), None) => return None,
                 }
-                (Ok(Some(append)), _) | (Ok(None) | Err(_), Some((append, _))) => {
-                    return Some((append, (input, None, false)));
-                }
-                (Ok(None) | Err(_), None) => return None,
             }
-        }
-    })
+        },
+    )
 }
 
 /// A heartbeat. openraft gives it up after a moment, and takes no more commands from a leader whose heartbeats it has given up for
@@ -349,8 +363,13 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         let network = self.network.clone();
         let target = self.target;
         let mut is_first = true;
+        // DDL waits until every node has applied it.
+        let busy_patience = match network.group.0 == 0 {
+            true => COMMIT_PATIENCE,
+            false => BUSY_COMMIT_PATIENCE,
+        };
         // The futures are first polled in order, which is when a transport takes their place in line.
-        let calls = sparing(input).map(move |request| {
+        let calls = sparing(input, busy_patience).map(move |request| {
             // openraft sends heartbeats through streams of their own. Behind entries of the same stream nothing may overtake them:
             // a replica that has not got them yet would contradict what it answers next, which openraft does not forgive.
             let is_heartbeat = std::mem::take(&mut is_first) && request.entries.is_empty();

@@ -94,6 +94,8 @@ impl<L: Clone + Eq + Hash + Send + 'static> Sending<L> {
                 }
             }
             self.wake.notified().await;
+            // Other groups that are ready to run add their frames to the same message.
+            tokio::task::yield_now().await;
         }
     }
 }

@@ -40,7 +40,7 @@ thread_local! {
 pub fn start() -> io::Result<Runtime> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime = Builder::new_multi_thread()
-        .worker_threads((cores / 2).clamp(2, 16))
+        .worker_threads((cores / 2).clamp(1, 16))
         .thread_name("raft")
         .on_thread_start(|| IS_RAFT_THREAD.set(true))
         .enable_all()

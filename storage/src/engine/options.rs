@@ -69,6 +69,8 @@ pub(crate) fn database(engine: &EngineOptions, resources: &Resources) -> Options
     // Replay stops at the first bad record. Verification has shown that nobody was told of anything from there on (E4). The
     // stricter modes would refuse the unsynced garbage that a power cut leaves, and still accept a log that was cut short.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
+    // A writer that waits for another would spin on sched_yield, and take the core from the sessions.
+    options.set_enable_write_thread_adaptive_yield(false);
     let jobs = std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 8)) as i32;
     options.set_max_background_jobs(jobs);
     // Spread the write-back of flushes and compactions, or a log sync waits for all of it at once.
