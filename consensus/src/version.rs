@@ -45,15 +45,21 @@ impl Version {
     pub const V13: Version = Version(13);
     /// Adds the negotiation of versions. Format 9.
     pub const V14: Version = Version(14);
+    /// Adds shard keys and statistics of JSON paths. Format 10.
+    pub const V15: Version = Version(15);
 
     /// The oldest version that this binary runs.
     pub const OLDEST: Version = Version::V13;
     /// The newest version that this binary runs.
-    pub const NEWEST: Version = Version::V14;
+    pub const NEWEST: Version = Version::V15;
 
     /// The format of a data directory that may hold what this version writes.
     pub fn format(self) -> u32 {
-        if self >= Version::V14 { 9 } else { 8 }
+        match self.0 {
+            ..=13 => 8,
+            14 => 9,
+            15.. => 10,
+        }
     }
 }
 

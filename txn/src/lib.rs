@@ -33,7 +33,9 @@ pub use coordinator::rehearsal::{CommitPlan, RehearsedLock};
 pub use coordinator::selection::{Conditions, OpenFilter, RowFilter, Selection};
 pub use coordinator::shard_rows::{ShardRows, Share, Shares};
 pub use coordinator::transaction;
-pub use coordinator::transaction::{KeyRange, LockedRow, RowWrite, SavepointMark, Transaction, TransactionOptions};
+pub use coordinator::transaction::{
+    ChangedRows, KeyRange, LockedRow, RowWrite, SavepointMark, Transaction, TransactionOptions,
+};
 pub use node::at_rest::AtRest;
 pub use node::outcome::TransactionOutcome;
 pub use node::{Node, NodeConfig};

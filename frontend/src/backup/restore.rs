@@ -81,7 +81,10 @@ fn build(store: &Store, chain: &Chain, time: Time, (target, shard_count): (&Targ
             &decoded,
         );
     }
-    let layout = catalog::layout(&decoded, shard_count);
+    let layout = backup::Layout {
+        row_format: newest.row_format,
+        ..catalog::layout(&decoded, shard_count)
+    };
     let state = State::open(files::read_data(store, chain, &bar), at)?;
     Ok(backup::restore(&target.work(), meta, &layout, state)?)
 }

@@ -170,7 +170,7 @@ impl Attempt<'_> {
         });
         Ok(Manifest {
             format: FORMAT,
-            row_format: ROW_FORMAT,
+            row_format: description.row_format,
             number,
             cluster: description.cluster.clone(),
             shard_count: description.shard_count,

@@ -134,6 +134,12 @@ pub struct Start {
     /// Seconds between two looks for tables that have changed enough to be analyzed; 0 turns automatic ANALYZE off.
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     pub analyze_interval_seconds: u32,
+    /// Commits per second at which a shard of a cluster is split, if that spreads them; 0 turns splitting by load off.
+    #[arg(long, value_name = "COUNT", default_value_t = txn::cluster::SplitLoad::default().commit_rate)]
+    pub split_commit_rate: u32,
+    /// Seconds over which that rate is measured.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    pub split_window_seconds: u32,
     /// Free space on the device of the data directory, in MiB, below which writes are refused (53100) unless they make room.
     #[arg(long, value_name = "MIB", default_value_t = 256)]
     pub free_space_reserve_mib: u64,

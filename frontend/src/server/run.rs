@@ -342,6 +342,10 @@ fn config(start: &Start) -> NodeConfig {
         },
         deadlock_timeout: DEADLOCK_TIMEOUT,
         retention: Duration::from_secs(start.retention_seconds),
+        split_load: txn::cluster::SplitLoad {
+            commit_rate: start.split_commit_rate,
+            window: Duration::from_secs(start.split_window_seconds.into()),
+        },
         free_space_reserve_bytes: start.free_space_reserve_mib << 20,
         lock_memory_bytes_max: (start.lock_memory_mib as usize) << 20,
         log_bytes: start.log_bytes as usize,

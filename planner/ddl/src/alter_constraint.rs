@@ -204,6 +204,7 @@ impl Ddl<'_> {
             comment: None,
             origin: Origin::default(),
         });
+        super::shard_key::follow(table)?;
         if is_row_key {
             self.context.transaction.clear_index(table.id, index)?;
             self.rekey_rows(table).await?;

@@ -147,12 +147,21 @@ impl Ddl<'_> {
             AlterTableAction::OwnerTo(role) => self.alter_owner(table, self.new_owner_of(role)?),
             AlterTableAction::SetParameters(parameters) => {
                 let holder = holder_of(table, "SET")?;
-                storage_parameters::check(holder, &super::granularity::set(table, parameters)?)
+                let (shard_key, parameters) = super::shard_key::take(parameters)?;
+                storage_parameters::check(holder, &super::granularity::set(table, &parameters)?)?;
+                match shard_key {
+                    Some(text) => self.alter_shard_key(table, Some(&text)).await,
+                    None => Ok(()),
+                }
             }
             AlterTableAction::ResetParameters(parameters) => {
                 holder_of(table, "RESET")?;
                 super::granularity::reset(table, parameters);
-                storage_parameters::check_reset(parameters)
+                storage_parameters::check_reset(parameters)?;
+                match parameters.iter().any(super::shard_key::is_option) {
+                    true => self.alter_shard_key(table, None).await,
+                    false => Ok(()),
+                }
             }
             AlterTableAction::ClusterOn(index) => check_cluster_index(table, &fold(index)),
             AlterTableAction::SetWithout => Ok(()),
@@ -267,6 +276,9 @@ impl Ddl<'_> {
         table.constraints.retain(|constraint| !lost.contains(&constraint.id));
         for index in gone {
             self.lose_index(table, index, &what, cascade).await?;
+        }
+        if table.shard_key.contains(&at) {
+            table.shard_key.clear();
         }
         forget_column(&self.context.transaction, table, at);
         let column = &mut table.columns[at as usize];
@@ -439,7 +451,9 @@ fn lock_for(table: &Relation, operations: &[AlterTableAction]) -> Mode {
         let name = match operation {
             AlterTableAction::ValidateConstraint(name) => fold(name),
             AlterTableAction::SetParameters(parameters) | AlterTableAction::ResetParameters(parameters)
-                if parameters.iter().any(super::granularity::is_option) =>
+                if parameters
+                    .iter()
+                    .any(|one| super::granularity::is_option(one) || super::shard_key::is_option(one)) =>
             {
                 return Mode::AccessExclusive;
             }

@@ -67,7 +67,7 @@ impl Ddl<'_> {
             comment: None,
             origin: Origin::default(),
         });
-        Ok(())
+        super::shard_key::follow(table)
     }
 
     async fn add_unique(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
@@ -350,6 +350,7 @@ impl Ddl<'_> {
                 ty: table.columns[*position as usize].ty,
                 descending: false,
                 nulls_first: false,
+                shard_part: None,
             })
             .collect();
         table.indexes.push(Index {
@@ -365,6 +366,7 @@ impl Ddl<'_> {
             comment: None,
             origin: Origin::default(),
         });
+        table.mark_shard_key();
         Ok(id)
     }
 }

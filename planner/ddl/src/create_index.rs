@@ -130,6 +130,7 @@ impl Ddl<'_> {
         index.id = self.allocate_oid().await?;
         let mut changed = Relation::clone(&table);
         changed.indexes.push(index.clone());
+        changed.mark_shard_key();
         self.check_partition_keys(&changed)?;
         self.fill_index(&changed, &index).await?;
         self.put_relation(&changed)?;
@@ -166,6 +167,7 @@ impl Ddl<'_> {
                 ty,
                 descending: element.descending,
                 nulls_first: element.nulls_first,
+                shard_part: None,
             },
             label,
         ))

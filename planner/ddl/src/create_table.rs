@@ -29,7 +29,8 @@ impl Ddl<'_> {
         }
         let mut table = self.new_relation(&schema, name, RelationKind::Table).await?;
         table.on_commit = on_commit(create.on_commit, &schema)?;
-        let parameters = super::granularity::set(&mut table, &create.parameters)?;
+        let (shard_key, parameters) = super::shard_key::take(&create.parameters)?;
+        let parameters = super::granularity::set(&mut table, &parameters)?;
         storage_parameters::check_new_table(Holder::table(create.partition_by.is_some()), &parameters)?;
         let mut pending = Vec::new();
         let mut likes = Vec::new();
@@ -79,6 +80,9 @@ impl Ddl<'_> {
             self.inherit_foreign_keys(&mut table, parent).await?;
             table.family.bound = Some(bound);
         }
+        if let Some(text) = shard_key {
+            self.set_shard_key(&mut table, &text)?;
+        }
         self.check_partition_keys(&table)?;
         self.check_expressions(&table)?;
         self.put_relation(&table)?;
@@ -99,8 +103,12 @@ impl Ddl<'_> {
         let names: Vec<String> = create.columns.iter().map(fold).collect();
         let mut table = self.table_of(&schema, name, &bound, &names).await?;
         table.on_commit = on_commit(create.on_commit, &schema)?;
-        let parameters = super::granularity::set(&mut table, &create.parameters)?;
+        let (shard_key, parameters) = super::shard_key::take(&create.parameters)?;
+        let parameters = super::granularity::set(&mut table, &parameters)?;
         storage_parameters::check_new_table(Holder::Table, &parameters)?;
+        if let Some(text) = shard_key {
+            self.set_shard_key(&mut table, &text)?;
+        }
         // The rows are not checked against the domains again: an outer join may give NULL for one that forbids it.
         let mut declared = table.clone();
         for (column, domain) in declared.columns.iter_mut().zip(statement.domains) {
@@ -172,6 +180,7 @@ impl Ddl<'_> {
             comment: None,
             on_commit: OnCommit::PreserveRows,
             lock_granularity: None,
+            shard_key: Vec::new(),
             family: Family::default(),
             version: 0,
         })
@@ -313,6 +322,7 @@ impl Ddl<'_> {
             comment: None,
             on_commit: OnCommit::PreserveRows,
             lock_granularity: None,
+            shard_key: Vec::new(),
             family: Family::default(),
             version: 1,
         };

@@ -321,7 +321,10 @@ impl Ddl<'_> {
         self.lose_with(table, lost, what, cascade).await?;
         match gone.primary {
             // The entries of a primary key are the rows themselves.
-            true => self.rekey_rows(table).await,
+            true => {
+                table.mark_shard_key();
+                self.rekey_rows(table).await
+            }
             false => Ok(self.context.transaction.clear_index(table.id, id)?),
         }
     }

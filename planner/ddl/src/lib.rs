@@ -55,6 +55,7 @@ mod row_type;
 pub mod scram;
 mod sequence;
 mod settings;
+mod shard_key;
 mod storage_parameters;
 pub mod temporary;
 mod truncate;

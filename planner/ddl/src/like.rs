@@ -238,6 +238,6 @@ impl Ddl<'_> {
                 origin: Default::default(),
             });
         }
-        Ok(())
+        super::shard_key::follow(table)
     }
 }

@@ -530,7 +530,13 @@ fn words(kind: &Kind, verbose: bool, observer: &Observer) -> Words {
             target,
             index,
             backward,
+            is_index_only,
         } => {
+            let node_type = if *is_index_only {
+                "Index Only Scan"
+            } else {
+                "Index Scan"
+            };
             let direction = if *backward { " Backward" } else { "" };
             let mut attributes = vec![
                 ("Scan Direction", text(if *backward { "Backward" } else { "Forward" })),
@@ -539,8 +545,8 @@ fn words(kind: &Kind, verbose: bool, observer: &Observer) -> Words {
             attributes.extend(of_target(target));
             let index = crate::system::deparse::quote_ident(index);
             Words {
-                label: format!("Index Scan{direction} using {index} on {}", named(target)),
-                node_type: "Index Scan",
+                label: format!("{node_type}{direction} using {index} on {}", named(target)),
+                node_type,
                 attributes,
             }
         }

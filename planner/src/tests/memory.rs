@@ -158,6 +158,7 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         deferrable: false,
         nulls_not_distinct: false,
         keys: vec![IndexKey {
+            shard_part: None,
             source: IndexSource::Column(position),
             ty: columns[position as usize].1,
             descending: false,
@@ -186,6 +187,7 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         comment: None,
         on_commit: Default::default(),
         lock_granularity: None,
+        shard_key: Vec::new(),
         family: Default::default(),
         version: 1,
     }

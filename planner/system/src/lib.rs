@@ -47,6 +47,7 @@ use planner_types::{self as types, Severity, SqlError, SqlResult, SqlState, Type
 use storage::Datum;
 use txn::Transaction;
 
+use crate::catalog::system_key::SystemLookup;
 use crate::catalog::{CAMBIUM_SCHEMA, Catalog, INFORMATION_SCHEMA, PG_CATALOG, Relation, RelationKind, SystemRows};
 use crate::statement::StatementContext;
 
@@ -62,6 +63,8 @@ pub struct SystemContext<'a> {
     pub session: &'a dyn ExecutionSession,
     /// The transaction, for the node's locks.
     pub transaction: &'a Transaction,
+    /// If rows of only some relations are wanted: their OIDs, ascending.
+    pub only: Option<Vec<u32>>,
 }
 
 /// The system relations of this build.
@@ -69,8 +72,13 @@ pub struct System;
 
 #[async_trait::async_trait]
 impl SystemRelations for System {
-    async fn rows(&self, relation: &Relation, context: &StatementContext) -> SqlResult<SystemRows> {
-        rows(relation, context).await
+    async fn rows(
+        &self,
+        relation: &Relation,
+        lookup: Option<&SystemLookup>,
+        context: &StatementContext,
+    ) -> SqlResult<SystemRows> {
+        rows(relation, lookup, context).await
     }
 }
 
@@ -78,7 +86,11 @@ impl SystemRelations for System {
 ///
 /// # Errors
 /// What reading the node's state reports.
-pub async fn rows(relation: &Relation, statement: &StatementContext) -> SqlResult<SystemRows> {
+pub async fn rows(
+    relation: &Relation,
+    lookup: Option<&SystemLookup>,
+    statement: &StatementContext,
+) -> SqlResult<SystemRows> {
     if relation.kind == RelationKind::Sequence {
         return statement
             .session
@@ -88,6 +100,7 @@ pub async fn rows(relation: &Relation, statement: &StatementContext) -> SqlResul
         catalog: &statement.catalog,
         session: &*statement.session,
         transaction: &statement.transaction,
+        only: lookup.and_then(|lookup| lookup.oids(&statement.catalog)),
     };
     let mut builder = Builder::new(relation);
     match (relation.schema, relation.name.as_str()) {

@@ -39,7 +39,7 @@ pub(super) fn partitioned_tables(rows: &mut Builder, context: &SystemContext<'_>
     for relation in visible(context) {
         let Some(key) = &relation.family.key else { continue };
         let default = context.catalog.children_of(relation.id).iter().find(|child| {
-            let child = context.catalog.relations.get(child);
+            let child = context.catalog.relations.get(*child);
             child.is_some_and(|child| child.family.bound == Some(crate::catalog::BoundText::Default))
         });
         let strategy = match key.strategy {

@@ -69,7 +69,8 @@ pub(super) fn shown_default(context: &SystemContext<'_>, type_oid: u32, domain: 
 
 /// pg_type
 pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
-    for info in types::all() {
+    let is_wanted = |id: u32| context.only.as_ref().is_none_or(|only| only.binary_search(&id).is_ok());
+    for info in types::all().iter().filter(|info| is_wanted(info.oid)) {
         let mut values = common(
             info.oid,
             info.name,
@@ -90,7 +91,7 @@ pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
         let home = (relation.schema, relation.owner);
         user_type(rows, (relation.id, relation.id), &relation.name, home, own);
     }
-    for user in own_types(context) {
+    for user in own_types(context).filter(|user| is_wanted(user.id)) {
         let (base, own) = match &user.kind {
             UserTypeKind::Enum { .. } => (user.id, vec![("typtype", text("e"))]),
             UserTypeKind::Domain(domain) => (domain.base.oid, of_domain(context, user.id, domain)),

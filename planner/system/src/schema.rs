@@ -35,13 +35,13 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
     true
 }
 
-/// The relations of the session's database and the system ones.
+/// The relations of the session's database and the system ones, as far as the scan wants them.
 pub(super) fn visible<'a>(context: &'a SystemContext<'_>) -> impl Iterator<Item = &'a Relation> {
     let database = context.catalog.session_database(context.session);
-    context
-        .catalog
-        .relations
-        .values()
+    let relations = &context.catalog.relations;
+    let all = context.only.is_none().then(|| relations.values());
+    let some = context.only.iter().flatten().filter_map(|id| relations.get(id));
+    (all.into_iter().flatten().chain(some))
         .map(AsRef::as_ref)
         .filter(move |relation| {
             context
@@ -119,16 +119,25 @@ fn persistence(context: &SystemContext<'_>, relation: &Relation) -> &'static str
 
 /// Options of a table or view, as `pg_class.reloptions` has them.
 fn options(relation: &Relation) -> Datum {
-    if let Some(granularity) = relation.lock_granularity {
-        let option = format!("lock_granularity={}", granularity.name());
-        return Datum::array(crate::types::oid::TEXT, vec![text(&option)]);
+    let mut options = Vec::new();
+    options.extend(
+        relation
+            .lock_granularity
+            .map(|granularity| format!("lock_granularity={}", granularity.name())),
+    );
+    if !relation.shard_key.is_empty() {
+        let name = |at: &u16| deparse::quote_ident(&relation.columns[usize::from(*at)].name).to_string();
+        let names: Vec<String> = relation.shard_key.iter().map(name).collect();
+        options.push(format!("{}={}", Relation::SHARD_KEY_OPTION, names.join(", ")));
     }
-    let option = match relation.check_option {
-        None => return Datum::Null,
-        Some(ViewCheck::Local) => "check_option=local",
-        Some(ViewCheck::Cascaded) => "check_option=cascaded",
-    };
-    Datum::array(crate::types::oid::TEXT, vec![text(option)])
+    options.extend(relation.check_option.map(|check| match check {
+        ViewCheck::Local => "check_option=local".to_owned(),
+        ViewCheck::Cascaded => "check_option=cascaded".to_owned(),
+    }));
+    match options.is_empty() {
+        true => Datum::Null,
+        false => Datum::array(crate::types::oid::TEXT, options.iter().map(text).collect()),
+    }
 }
 
 /// Whether a table is at either end of a foreign key. PostgreSQL has triggers for that, and psql lists foreign keys only of

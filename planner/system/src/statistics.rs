@@ -51,13 +51,13 @@ pub(super) fn page_count(relation: &Relation) -> Datum {
 pub(super) fn columns(rows: &mut Builder, context: &SystemContext<'_>) -> SqlResult<()> {
     let role = context.session.current_user_oid();
     for table in user(context).filter(|table| context.catalog.may_read(role, table)) {
-        for column in table.column_statistics() {
+        for (name, is_inherited, column) in table.column_statistics().flat_map(|column| with_paths(table, column)) {
             let shares: Vec<Datum> = column.common.iter().map(|(_, share)| Datum::Float4(*share)).collect();
             rows.row([
                 ("schemaname", schema_name(context, table.schema)),
                 ("tablename", text(&table.name)),
-                ("attname", text(&table.columns[usize::from(column.position)].name)),
-                ("inherited", Datum::Bool(column.is_inherited)),
+                ("attname", text(name)),
+                ("inherited", Datum::Bool(is_inherited)),
                 ("null_frac", Datum::Float4(column.null_fraction)),
                 (
                     "avg_width",
@@ -82,6 +82,26 @@ pub(super) fn columns(rows: &mut Builder, context: &SystemContext<'_>) -> SqlRes
         }
     }
     Ok(())
+}
+
+/// The statistics of a column and of its JSON paths, which are named as subscripts: `doc['a']['b']`.
+fn with_paths<'a>(
+    table: &'a Relation,
+    column: &'a ColumnStatistics,
+) -> impl Iterator<Item = (String, bool, &'a ColumnStatistics)> {
+    let name = &table.columns[usize::from(column.position)].name;
+    let paths = column.paths.iter().map(move |path| {
+        let steps = path
+            .steps
+            .iter()
+            .map(|step| format!("['{}']", step.replace('\'', "''")));
+        (
+            name.clone() + &steps.collect::<String>(),
+            column.is_inherited,
+            &path.values,
+        )
+    });
+    [(name.clone(), column.is_inherited, column)].into_iter().chain(paths)
 }
 
 /// Stored values as the session prints an array of them; NULL if there are none.

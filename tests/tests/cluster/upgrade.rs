@@ -16,13 +16,14 @@ use crate::ledger::eventually;
 type Level = (i32, u32);
 
 const OLD: Level = (13, 8);
-const NEW: Level = (14, 9);
+const PREVIOUS: Level = (14, 9);
+const NEW: Level = (15, 10);
 
 /// What a node is started as.
 #[derive(Clone, Copy)]
 enum Release<'a> {
     Current,
-    /// This build, held at the previous version.
+    /// This build, held at the oldest version.
     Held,
     Binary(&'a Path),
 }
@@ -93,6 +94,10 @@ async fn is_at(cluster: &Cluster, node: usize, (version, format): Level) -> Resu
 async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Result<()> {
     let mut cluster = Cluster::empty()?;
     cluster.options = vec!["--shards".into(), shards.into()];
+    let (old, last) = match previous {
+        Release::Binary(_) => (PREVIOUS, "14/13/14"),
+        Release::Current | Release::Held => (OLD, "13/13/15"),
+    };
     // Each version admits the other.
     add(&mut cluster, previous, None).await?;
     add(&mut cluster, Release::Current, Some(1)).await?;
@@ -108,28 +113,28 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     for node in [1, 2] {
         stop(&mut cluster, &load, node).await?;
         start(&mut cluster, node, Release::Current).await?;
-        is_at(&cluster, node, OLD).await?;
+        is_at(&cluster, node, old).await?;
     }
-    let last = match previous {
-        Release::Binary(_) => "13/13/13",
-        Release::Current | Release::Held => "13/13/14",
-    };
     eventually(async || {
         let found = versions(&cluster, 1).await?;
-        ensure!(found == ["13/13/14", "13/13/14", last], "{found:?}");
+        let new = format!("{}/13/15", old.0);
+        ensure!(found == [&new, &new, last], "{found:?}");
         Ok(())
     })
     .await?;
-    refuses_a_backup(&cluster, 1)?;
+    if old == OLD {
+        refuses_a_backup(&cluster, 1)?;
+    }
+    stores_nothing_new(&cluster, 1).await?;
     // All nodes that run are new, and the one that is down still counts.
     stop(&mut cluster, &load, 3).await?;
     load.history.await_everybody().await?;
-    is_at(&cluster, 1, OLD).await?;
+    is_at(&cluster, 1, old).await?;
     start(&mut cluster, 3, Release::Current).await?;
     for node in 1..=3 {
         eventually(async || {
             let found = versions(&cluster, node).await?;
-            ensure!(found == ["14/13/14"; 3], "{found:?}");
+            ensure!(found == ["15/13/15"; 3], "{found:?}");
             is_at(&cluster, node, NEW).await
         })
         .await?;
@@ -142,6 +147,23 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     cluster.compare_replicas().await?;
     refuses_the_previous_release(&mut cluster, previous).await?;
     cluster.finish().await
+}
+
+/// An older node would misplace the rows of a shard key, and drop the statistics of paths.
+async fn stores_nothing_new(cluster: &Cluster, node: usize) -> Result<()> {
+    let client = cluster.connect(node).await?;
+    let table = r#"CREATE TABLE gated AS SELECT 1 AS id, '{"a": 1}'::jsonb AS doc; ANALYZE gated"#;
+    client.batch_execute(table).await?;
+    ensure!(
+        client
+            .query("SELECT FROM pg_stats WHERE tablename = 'gated'", &[])
+            .await?
+            .len()
+            == 2
+    );
+    let refused = client.batch_execute("ALTER TABLE gated SET (shard_key = id)").await;
+    ensure!(refused.is_err_and(|error| error.code().is_some_and(|code| code.code() == "55000")));
+    Ok(())
 }
 
 /// An older node could not answer its requests.
@@ -162,8 +184,8 @@ fn refuses_a_backup(cluster: &Cluster, node: usize) -> Result<()> {
 
 async fn refuses_the_previous_release(cluster: &mut Cluster, previous: Release<'_>) -> Result<()> {
     let (at_joining, at_restart) = match previous {
-        Release::Binary(_) => ("upgrade the older node", "of a newer version"),
-        Release::Current | Release::Held => ("upgraded to version 14", "cannot go back to version 13"),
+        Release::Binary(_) => ("upgraded to version 15", "of a newer version"),
+        Release::Current | Release::Held => ("upgraded to version 15", "cannot go back to version 13"),
     };
     let late = cluster.add(&[])?;
     install(cluster, late, previous, Some(1));
@@ -203,7 +225,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
         .output()?;
     let listed = String::from_utf8(listed.stdout)?;
     let words: Vec<&str> = listed.split_whitespace().collect();
-    ensure!(words.ends_with(&["13", "14", "13"]), "{listed}");
+    ensure!(words.ends_with(&["13", "15", "13"]), "{listed}");
     let query = "SELECT held_version FROM cambium.nodes";
     ensure!(
         cluster
@@ -218,16 +240,16 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
 
     start(&mut cluster, node, Release::Current).await?;
     eventually(async || {
-        ensure!(versions(&cluster, node).await? == ["14/13/14"]);
+        ensure!(versions(&cluster, node).await? == ["15/13/15"]);
         Ok(())
     })
     .await?;
     ensure!(format_of(&cluster.data(node))? == NEW.1);
     cluster.stop(node).await?;
-    for version in ["12", "15"] {
+    for version in ["12", "16"] {
         cluster.set_options(node, &["--hold-version", version]);
         let said = cluster.refused(node).await?;
-        ensure!(said.contains("13..=14"), "{said}");
+        ensure!(said.contains("13..=15"), "{said}");
     }
     cluster.finish().await
 }

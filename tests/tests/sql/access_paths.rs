@@ -137,7 +137,7 @@ async fn rows_are_the_same_with_and_without_indexes() -> Result<()> {
         let expected = rows(&client, &plain).await?;
         assert_eq!(rows(&client, &indexed).await?, expected, "query {number}: {indexed}");
         let plan = rows(&client, &format!("EXPLAIN {indexed}")).await?.join("\n");
-        used += usize::from(plan.contains("Index Scan"));
+        used += usize::from(plan.contains("Index Scan") || plan.contains("Index Only Scan"));
     }
     assert!(used > QUERIES / 3, "only {used} of {QUERIES} queries used an index");
     Ok(())

@@ -9,9 +9,11 @@ pub mod name;
 mod options;
 mod position;
 pub mod shard_set;
+mod write_mark;
 
 pub use error::TxnError;
 pub use name::{AddIncrement, IndexId, Key, LockName, LockRequest, Mode, RowPart, TableId};
 pub use options::{DeadlockPolicy, Isolation, LockWait};
 pub use position::Position;
 pub use shard_set::{ShardSet, drawn_number};
+pub use write_mark::WriteMark;

@@ -35,6 +35,8 @@ const NODE: NodeId = 1;
 pub struct Layout {
     /// Shards of each set.
     pub shard_count: u32,
+    /// The data format that the backup records.
+    pub row_format: u32,
     /// The sets that databases use.
     pub sets: BTreeSet<ShardSet>,
     /// All tables, with the positions of their jsonb columns.
@@ -62,6 +64,13 @@ pub fn restore(data: &Path, mut meta: MetaState, layout: &Layout, state: State<'
         ..NodeConfig::default()
     })?;
     assert!(engine.shards()?.is_empty(), "the directory is new");
+    if layout.row_format >= consensus::Version::V15.format() {
+        // Older binaries and held nodes must refuse the directory.
+        let version = consensus::ClusterVersion::load(&engine, None);
+        version
+            .and_then(|version| version.activate(consensus::Version::V15))
+            .map_err(crate::replica::from_consensus)?;
+    }
     let at = state.timestamp();
     let shards = shards(shard_count(&engine, layout.shard_count)?, layout)?;
     let ids: Vec<ShardId> = std::iter::once(META).chain(shards.map.shards()).collect();

@@ -25,7 +25,7 @@ pub struct Description {
     pub time_us: u64,
     /// Shards of the shared set.
     pub shard_count: u32,
-    /// [`super::ROW_FORMAT`] of the node.
+    /// The newest format that rows and the catalog may have; at most [`super::ROW_FORMAT`] of the node.
     pub row_format: u32,
 }
 
@@ -81,7 +81,11 @@ impl Snapshot {
             timestamp,
             time_us,
             shard_count: inner.placement.map().owners(ShardSet::Shared).len() as u32,
-            row_format: super::ROW_FORMAT,
+            // Not the active version, which another node may have learnt first. Format 9 changed no rows.
+            row_format: match inner.groups.version().format() {
+                ..=9 => 8,
+                format => format.min(super::ROW_FORMAT),
+            },
         };
         Ok(Snapshot {
             transaction,

@@ -75,7 +75,7 @@ pub enum NodeOrder {
 }
 
 /// Asks the leader of the meta group, wherever it is.
-fn ask_meta(node: &Arc<NodeInner>, what: Ask) -> BoxFuture<'_, Result<Answer, TxnError>> {
+pub(super) fn ask_meta(node: &Arc<NodeInner>, what: Ask) -> BoxFuture<'_, Result<Answer, TxnError>> {
     ask_leader(node, what).boxed()
 }
 
@@ -389,7 +389,7 @@ fn overview_here(node: &Arc<NodeInner>, is_complete: bool) -> Result<Overview, T
     Ok(node.with_versions(overview))
 }
 
-fn done(answer: Answer) -> Result<(), TxnError> {
+pub(super) fn done(answer: Answer) -> Result<(), TxnError> {
     match answer {
         Answer::Done => Ok(()),
         Answer::Refused(text) => Err(TxnError::Limit(text)),

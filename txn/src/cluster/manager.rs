@@ -77,6 +77,7 @@ struct Heard {
 /// Makes this node answer, talk to others, and manage the cluster whenever it leads the meta group.
 pub(crate) fn start(node: &Arc<NodeInner>) {
     hearsay::start(node);
+    super::load_split::start(node);
     let node = Arc::downgrade(node);
     if let Some(node) = node.upgrade() {
         let service = ClusterService(Arc::downgrade(&node));

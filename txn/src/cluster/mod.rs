@@ -26,6 +26,7 @@ mod farewell;
 mod founding;
 mod hearsay;
 pub mod join;
+mod load_split;
 mod manager;
 mod message;
 mod overview;
@@ -39,6 +40,7 @@ mod transfer;
 mod upgrade;
 
 pub use api::{NodeOrder, Readiness, Registered};
+pub use load_split::SplitLoad;
 pub use overview::{MoveStatus, NodeStatus, Overview, ReplicaStatus, ShardStatus};
 pub use records::{NewSettings, NodeAddresses, NodeDescription, NodeRecord, Settings};
 pub use repair::{RepairStatus, Repairs};

@@ -96,7 +96,10 @@ impl Node {
     /// Raises the version of a node that has started and has no peers, so that its first client finds it upgraded.
     pub async fn maybe_upgrade_alone(&self) {
         if self.is_alone().unwrap_or(false) {
-            Upgrader::default().round(&self.inner).await;
+            // A round raises it by one.
+            for _ in Version::OLDEST.0..Version::NEWEST.0 {
+                Upgrader::default().round(&self.inner).await;
+            }
         }
     }
 }

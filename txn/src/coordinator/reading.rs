@@ -286,7 +286,7 @@ pub(crate) async fn read_index_locked(
     if !hides_entries {
         let mut shards = match global {
             true => smallvec::smallvec![inner.node.placement.entry(table, index, true, value, &[])],
-            false => inner.node.placement.table(table),
+            false => inner.node.placement.value(table, value),
         };
         while let Some(id) = shards.pop() {
             let shard = inner.node.leader(id);

@@ -377,7 +377,7 @@ impl<T: Item> Scan<T> {
         self.own_is_done = !wrote_anything;
         self.planned = planned;
         if !hides_base {
-            let shards = self.inner.node.placement.table(self.source.table);
+            let shards = self.inner.node.placement.range(self.source.table, &self.source.range);
             let range = (
                 Bytes::copy_from_slice(&self.source.from),
                 Bytes::copy_from_slice(&self.source.to),

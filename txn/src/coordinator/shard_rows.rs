@@ -315,7 +315,10 @@ async fn whole(
         at,
         is_past,
         ranges: ranges.iter().map(range).collect(),
-        shards: inner.node.placement.table(table).into_vec(),
+        shards: match ranges {
+            [range] => inner.node.placement.range(table, range).into_vec(),
+            _ => inner.node.placement.table(table).into_vec(),
+        },
     };
     Ok(Some((whole, scan)))
 }

@@ -39,7 +39,7 @@ use crate::replica::command::{Timestamp, TransactionId};
 use crate::replica::shard::asker::Asker;
 use crate::replica::shard::read::Look;
 use crate::routing::placement::ShardId;
-use crate::{IndexId, Key, LockRequest, Selection, ShardRows, Shares, TableId, TxnError};
+use crate::{IndexId, Key, LockRequest, Selection, ShardRows, Shares, TableId, TxnError, WriteMark};
 
 pub use txn_core::{DeadlockPolicy, Isolation, LockWait};
 
@@ -95,6 +95,8 @@ pub struct LockedRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SavepointMark(pub u64);
 
+/// Keys with their new rows; `None` is a deleted one.
+pub type ChangedRows = Vec<(Key, Option<Row>)>;
 /// Rows of a scan in key order, all shards merged, in batches of up to 1024.
 pub type RowStream = BoxStream<'static, Result<Vec<(Key, Row)>, TxnError>>;
 /// Entries of an index scan in value order: (value, primary key of the row).
@@ -211,6 +213,19 @@ impl Transaction {
             Some(overlay) => overlay.columns(columns),
             None => Ok(None),
         }
+    }
+
+    /// The rows of a table that this transaction has put or deleted since an earlier call, or since it began, and the mark to
+    /// go on from. There are no rows if they cannot be told: writes were undone, spilled, or change parts of rows.
+    ///
+    /// # Errors
+    /// What ended the transaction.
+    pub fn written_since(
+        &self,
+        table: TableId,
+        since: Option<WriteMark>,
+    ) -> Result<(WriteMark, Option<ChangedRows>), TxnError> {
+        self.inner.usable()?.buffer.written_since(self.id(), table, since)
     }
 
     /// Scans rows in key order at the statement's snapshot with own writes on top.

@@ -39,7 +39,7 @@ pub(super) const COLLECT_KEYS_MAX: usize = 1000;
 const SCAN_KEYS_MAX: usize = 20_000;
 
 /// Waits for the next tick; the node, unless it has stopped.
-pub(super) async fn next_tick(node: &Weak<NodeInner>) -> Option<Arc<NodeInner>> {
+pub(crate) async fn next_tick(node: &Weak<NodeInner>) -> Option<Arc<NodeInner>> {
     tokio::time::sleep(TICK).await;
     node.upgrade().filter(|node| !node.is_stopping.load(Ordering::Acquire))
 }

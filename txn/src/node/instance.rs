@@ -91,6 +91,8 @@ pub struct NodeConfig {
     pub lock_memory_bytes_max: usize,
     /// Bytes of a shard's log after which a snapshot is taken; they stay until the next one is.
     pub log_bytes: usize,
+    /// When a shard is split because it is busy.
+    pub split_load: crate::cluster::SplitLoad,
     /// Raft's heartbeat interval and election timeouts.
     pub timing: Timing,
     /// How it is connected to other nodes; `None` if it is alone.
@@ -111,6 +113,7 @@ impl Default for NodeConfig {
             free_space_reserve_bytes: storage::EngineOptions::default().free_space_reserve_bytes,
             lock_memory_bytes_max: LockConfig::default().memory_bytes_max,
             log_bytes: GroupsOptions::default().snapshot_bytes,
+            split_load: Default::default(),
             timing: Timing::default(),
             cluster: None,
             version: consensus::ClusterVersion::newest(),

@@ -21,7 +21,7 @@ use crate::node::NodeInner;
 use crate::replica::machine::records::{self, Record};
 use crate::replica::shard::Shard;
 use crate::routing::placement::META;
-use crate::{Key, Node, TableId, TxnError};
+use crate::{ChangedRows, Key, Node, TableId, TxnError};
 
 /// How long a commit that changes definitions waits for nodes that do not follow.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
@@ -110,6 +110,33 @@ impl Node {
                 None => return Ok((version, rows)),
             }
         }
+    }
+
+    /// As [`Self::registry`], but only the rows that have changed since a version; `None` if that is not known any more.
+    ///
+    /// # Errors
+    /// As [`Self::registry`].
+    pub fn registry_since(&self, table: TableId, since: u64) -> Result<Option<(u64, ChangedRows)>, TxnError> {
+        let meta = self.inner.replicas.get(META).ok_or(TxnError::Unavailable)?;
+        let view = meta.group.family().newest();
+        let version = records::number(&view, Record::Registry)?;
+        let Some(keys) = meta.facts.registry_log.between(since, version) else {
+            return Ok(None);
+        };
+        let snapshot = Snapshot {
+            at: u64::MAX,
+            hidden_below: meta.facts.clears.hidden_below(&[table], u64::MAX),
+            columns: None,
+        };
+        let prefix = storage::key::table_prefix(table);
+        let mut rows = Vec::new();
+        for key in keys.iter().filter_map(|key| key.strip_prefix(&prefix[..])) {
+            let end = storage::key::prefix_end(key);
+            let (from, to) = mvcc::row_range(table, Some(key), end.as_deref());
+            let mut found = mvcc::scan_rows(&view, (&from, &to), Direction::Forward, snapshot, ROWS_AT_ONCE)?.items;
+            rows.push((Key::copy_from_slice(key), found.pop().map(|(_, row)| row)));
+        }
+        Ok(Some((version, rows)))
     }
 
     /// Makes sure that this node knows of every change of the registry that any client was told of; the version it has then.

@@ -79,7 +79,7 @@ impl Remote {
     }
 
     /// Does something for which the node is needed, behind whoever asks for it.
-    fn later<F>(&self, work: impl FnOnce(Arc<NodeInner>) -> F)
+    pub(crate) fn later<F>(&self, work: impl FnOnce(Arc<NodeInner>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {

@@ -6,6 +6,7 @@ mod consensus_error;
 pub(crate) mod leaders;
 mod local;
 pub(crate) mod machine;
+pub(crate) mod registry_log;
 pub(crate) mod shard;
 
 pub(crate) use consensus_error::from_consensus;

@@ -5,6 +5,8 @@
 //! [`FIRST_USER_TABLE`]) are on the meta group, shard 0. Entries of unique indexes are placed by `hash(index, value)`, because
 //! uniqueness must be decided in one place; entries of other indexes lie beside their rows.
 //!
+//! A key that begins with a [`ShardKey`] is placed by that alone, whatever its table or index.
+//!
 //! The map is a record of the meta group; every node has the one it has applied. Who asks by an older one is refused by the
 //! shard that was split ([`TxnError::Moved`]), waits until this node has the new one, and asks again. A table is in a set that was
 //! founded before it was made, by an earlier entry of the same log: who knows the table knows its shards.
@@ -14,13 +16,14 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use smallvec::SmallVec;
+use storage::key::ShardKey;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::coordinator::interrupt::Interrupt;
 use crate::routing::shard_map::ShardMap;
 use crate::shard_set::ShardSet;
-use crate::{IndexId, LockName, TableId, TxnError};
+use crate::{IndexId, KeyRange, LockName, TableId, TxnError};
 
 /// A Raft group: 0 is the meta group, the rest hold user tables.
 pub(crate) type ShardId = u32;
@@ -39,6 +42,9 @@ const BIRTH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The token of a row's key, or of an index value.
 pub(crate) fn token(id: u32, key: &[u8]) -> u64 {
+    if let Some(shard_key) = ShardKey::of(key) {
+        return xxh3_64(&shard_key.canonical);
+    }
     let mut bytes = SmallVec::<[u8; 64]>::from_slice(&id.to_be_bytes());
     bytes.extend_from_slice(key);
     xxh3_64(&bytes)
@@ -151,6 +157,30 @@ impl Placement {
         }
     }
 
+    /// The shards that hold a range of a table's primary keys, or of the values of one of its indexes.
+    pub(crate) fn range(&self, table: TableId, range: &KeyRange) -> Shards {
+        match (&range.from, &range.to) {
+            (Some(from), Some(to)) => self.between(table, from, to),
+            _ => self.table(table),
+        }
+    }
+
+    /// The shards that hold the entries of a value in an index that is not unique.
+    pub(crate) fn value(&self, table: TableId, value: &[u8]) -> Shards {
+        self.sharing(table, ShardKey::of(value))
+    }
+
+    fn between(&self, table: TableId, from: &[u8], to: &[u8]) -> Shards {
+        self.sharing(table, ShardKey::of_range(from, to))
+    }
+
+    fn sharing(&self, table: TableId, shard_key: Option<ShardKey>) -> Shards {
+        match shard_key.filter(|_| table >= FIRST_USER_TABLE) {
+            Some(key) => SmallVec::from_slice(&[self.map.load().owner(ShardSet::of(table), xxh3_64(&key.canonical))]),
+            None => self.table(table),
+        }
+    }
+
     /// The shards of a set.
     pub(crate) fn set_shards(&self, set: ShardSet) -> Shards {
         match self.map.load().owners(set) {
@@ -175,8 +205,14 @@ impl Placement {
                 table, row: Some(row), ..
             }
             | LockName::RowSet { table, row: Some(row) } => one(self.row(*table, row)),
+            LockName::IndexValue { table, value, .. } => self.value(*table, value),
+            LockName::IndexInterval {
+                table,
+                from,
+                to: Some(to),
+                ..
+            } => self.between(*table, from, to),
             LockName::Table(table)
-            | LockName::IndexValue { table, .. }
             | LockName::IndexInterval { table, .. }
             | LockName::PathClass { table, .. }
             | LockName::RowSet { table, .. } => self.table(*table),

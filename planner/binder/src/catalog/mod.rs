@@ -17,9 +17,11 @@ mod monitoring_columns;
 pub mod relation;
 pub mod role;
 pub mod routine;
+mod shard_key;
 pub mod statistics;
 pub mod system;
 mod system_columns;
+pub mod system_key;
 pub mod user_type;
 
 use std::collections::{BTreeMap, HashMap};
@@ -34,7 +36,7 @@ pub use role::Role;
 pub use routine::{ArgMode, Routine, RoutineArg, RoutineBody};
 pub use user_type::{CompiledCheck, Domain, DomainCheck, UserType, UserTypeKind};
 
-use txn_core::{Key, ShardSet};
+use txn_core::{Key, ShardSet, WriteMark};
 
 use crate::eval::SessionView;
 use crate::functions::Function;
@@ -76,7 +78,7 @@ pub struct Catalog {
     /// Schemas by OID; those of `pg_catalog`, `information_schema` and `cambium` are in every database.
     pub schemas: BTreeMap<u32, Schema>,
     /// Relations by OID, system relations included.
-    pub relations: BTreeMap<u32, Arc<Relation>>,
+    pub relations: imbl::OrdMap<u32, Arc<Relation>>,
     /// Roles by OID.
     pub roles: BTreeMap<u32, Role>,
     /// Domains and enums by OID.
@@ -88,17 +90,39 @@ pub struct Catalog {
     /// (schema, name) → OIDs of functions.
     pub routine_names: HashMap<(u32, String), Vec<u32>>,
     /// (schema, name) → relation OID.
-    pub names: HashMap<(u32, String), u32>,
+    pub names: imbl::HashMap<(u32, String), u32>,
     /// (schema, index name) → (table OID, index OID). Indexes share the name space of relations.
-    pub index_names: HashMap<(u32, String), (u32, u32)>,
+    pub index_names: imbl::HashMap<(u32, String), (u32, u32)>,
+    /// Index OID → table OID.
+    pub index_tables: imbl::HashMap<u32, u32>,
     /// Session → schema of its temporary objects (`pg_temp_N`).
     pub temporary: HashMap<i32, u32>,
     /// Table → tables with a foreign key on it (themselves included).
-    pub referencing: HashMap<u32, Vec<u32>>,
+    pub referencing: imbl::HashMap<u32, Vec<u32>>,
     /// Table → its children by INHERITS or PARTITION OF, in the order of their ids.
-    pub children: HashMap<u32, Vec<u32>>,
+    pub children: imbl::HashMap<u32, Vec<u32>>,
     /// Stored text of each object, by its key in the registry: tells what has changed, and what need not be decoded again.
-    pub texts: HashMap<Key, Arc<str>>,
+    pub texts: imbl::HashMap<Key, Arc<str>>,
+    /// Whether the next catalog can be made by changing this one.
+    pub basis: Basis,
+}
+
+/// What a catalog was read from.
+#[derive(Debug, Default)]
+pub enum Basis {
+    /// It is a copy, and may have been changed.
+    #[default]
+    Unknown,
+    /// The registry at its version.
+    Committed,
+    /// The same, with the writes of a transaction up to a mark.
+    Written(WriteMark),
+}
+
+impl Clone for Basis {
+    fn clone(&self) -> Basis {
+        Basis::Unknown
+    }
 }
 
 /// A database.
@@ -358,12 +382,13 @@ impl Catalog {
         for index in &relation.indexes {
             self.index_names
                 .insert((relation.schema, index.name.clone()), (relation.id, index.id));
+            self.index_tables.insert(index.id, relation.id);
         }
         for constraint in &relation.constraints {
             if let ConstraintKind::Foreign { table, .. } = &constraint.kind {
                 let referencing = self.referencing.entry(*table).or_default();
-                if !referencing.contains(&relation.id) {
-                    referencing.push(relation.id);
+                if let Err(place) = referencing.binary_search(&relation.id) {
+                    referencing.insert(place, relation.id);
                 }
             }
         }
@@ -384,10 +409,45 @@ impl Catalog {
         }
         self.relations.insert(relation.id, relation);
     }
+
+    /// Takes a relation and its names out.
+    pub fn remove(&mut self, id: u32) {
+        let Some(relation) = self.relations.remove(&id) else {
+            return;
+        };
+        self.names.remove(&(relation.schema, relation.name.clone()));
+        for index in &relation.indexes {
+            self.index_names.remove(&(relation.schema, index.name.clone()));
+            self.index_tables.remove(&index.id);
+        }
+        let unlist = |lists: &mut imbl::HashMap<u32, Vec<u32>>, owner: &u32| {
+            let Some(list) = lists.get_mut(owner) else { return };
+            list.retain(|member| *member != id);
+            if list.is_empty() {
+                lists.remove(owner);
+            }
+        };
+        for constraint in &relation.constraints {
+            if let ConstraintKind::Foreign { table, .. } = &constraint.kind {
+                unlist(&mut self.referencing, table);
+            }
+        }
+        relation
+            .family
+            .parents
+            .iter()
+            .for_each(|parent| unlist(&mut self.children, parent));
+    }
+
+    /// An index by its OID: its table and itself.
+    pub fn index_by_id(&self, id: u32) -> Option<(&Arc<Relation>, &Index)> {
+        let table = self.relations.get(self.index_tables.get(&id)?)?;
+        Some((table, table.indexes.iter().find(|index| index.id == id)?))
+    }
 }
 
 /// Splits a list of identifiers as `search_path` holds it: comma-separated, folded unless quoted.
-fn split_identifiers(text: &str) -> Vec<String> {
+pub fn split_identifiers(text: &str) -> Vec<String> {
     split_at(text, ',')
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use storage::Datum;
+use storage::key::{KeyOrder, ShardPart};
 
 use super::acl::Acl;
 use super::family::{Family, Origin};
@@ -78,6 +79,9 @@ pub struct Relation {
     /// in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock_granularity: Option<super::LockGranularity>,
+    /// The option `shard_key`: the leading columns of the primary key that place a row.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shard_key: Vec<u16>,
     /// Its place among its relatives: INHERITS, PARTITION BY, PARTITION OF.
     #[serde(default)]
     pub family: Family,
@@ -289,6 +293,20 @@ pub struct IndexKey {
     pub descending: bool,
     /// NULLS FIRST
     pub nulls_first: bool,
+    /// Its place in the table's shard key, as [`Relation::mark_shard_key`] sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard_part: Option<ShardPart>,
+}
+
+impl IndexKey {
+    /// How its values are encoded.
+    pub fn order(&self) -> KeyOrder {
+        KeyOrder {
+            descending: self.descending,
+            nulls_first: self.nulls_first,
+            shard_part: self.shard_part,
+        }
+    }
 }
 
 /// What an index key is computed from.
@@ -398,6 +416,7 @@ impl Relation {
             comment: None,
             on_commit: OnCommit::PreserveRows,
             lock_granularity: None,
+            shard_key: Vec::new(),
             family: Family::default(),
             version: 0,
         }

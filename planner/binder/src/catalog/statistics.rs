@@ -46,6 +46,19 @@ pub struct ColumnStatistics {
     pub histogram: Vec<String>,
     /// Correlation between the order of the values and that of the rows' keys.
     pub correlation: Option<f32>,
+    /// Of a jsonb column: its most frequent paths to scalars.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<PathStatistics>,
+}
+
+/// The distribution of the scalars at one path of a column's documents.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PathStatistics {
+    /// Names of members, from the top.
+    pub steps: Vec<String>,
+    /// Numerics if all are numbers, and otherwise the texts that `->>` gives. Where there is no scalar, the value counts as NULL.
+    pub values: ColumnStatistics,
 }
 
 impl Relation {

@@ -57,6 +57,7 @@ fn define(line: &str) -> Option<Relation> {
         comment: None,
         on_commit: crate::catalog::OnCommit::PreserveRows,
         lock_granularity: None,
+        shard_key: Vec::new(),
         family: crate::catalog::Family::default(),
         version: 0,
     })

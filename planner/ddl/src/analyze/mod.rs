@@ -9,13 +9,15 @@
 
 mod distribution;
 mod options;
+mod paths;
 mod sample;
 
 use std::sync::Arc;
 
-use txn::{LockName, LockRequest, LockWait, Mode};
+use txn::{LockName, LockRequest, LockWait, Mode, Version};
 
 use self::options::Options;
+use self::paths::PathSample;
 use self::sample::Sample;
 use super::Ddl;
 use super::names::fold;
@@ -26,6 +28,9 @@ use crate::{Severity, SqlError, SqlResult, SqlState};
 
 /// A table to analyze, with the names of the columns; none stands for all.
 type Target = (Arc<Relation>, Vec<String>);
+
+/// The samples of the jsonb columns, by their place among the sampled ones.
+type PathSamples = std::collections::BTreeMap<usize, PathSample>;
 
 impl Ddl<'_> {
     pub(super) async fn maintain(&self, maintain: &Maintain) -> SqlResult<()> {
@@ -163,13 +168,13 @@ impl Ddl<'_> {
         let mut found = Vec::new();
         let mut row_count = 0;
         if family.len() > 1 {
-            let sample = self.sample(table, &columns, &family, options).await?;
-            found.extend(describe(table, &columns, &sample, true));
+            let (sample, paths) = self.sample(table, &columns, &family, options).await?;
+            found.extend(describe(table, &columns, (&sample, &paths), true));
             row_count = sample.row_count();
         }
         if !table.is_partitioned() {
-            let sample = self.sample(table, &columns, &[table.id], options).await?;
-            found.extend(describe(table, &columns, &sample, false));
+            let (sample, paths) = self.sample(table, &columns, &[table.id], options).await?;
+            found.extend(describe(table, &columns, (&sample, &paths), false));
             row_count = sample.row_count();
         }
 
@@ -190,9 +195,19 @@ impl Ddl<'_> {
     }
 
     /// Samples some columns of a table from the rows of `members`, which are the table or its descendants.
-    async fn sample(&self, table: &Relation, columns: &[u16], members: &[u32], options: &Options) -> SqlResult<Sample> {
+    async fn sample(
+        &self,
+        table: &Relation,
+        columns: &[u16],
+        members: &[u32],
+        options: &Options,
+    ) -> SqlResult<(Sample, PathSamples)> {
         let columns: Vec<_> = columns.iter().map(|at| &table.columns[usize::from(*at)]).collect();
         let mut sample = Sample::new(columns.iter().map(|column| column.ty).collect());
+        let has_paths = self.planner.node.allows(Version::V15);
+        let documents = (0..columns.len()).filter(|at| has_paths && columns[*at].ty.oid == crate::types::oid::JSONB);
+        let count = documents.clone().count();
+        let mut paths: PathSamples = documents.map(|at| (at, PathSample::new(count))).collect();
         for id in members {
             let member = self.relation_by_id(*id)?;
             let position = |name: &String| {
@@ -205,6 +220,9 @@ impl Ddl<'_> {
             assert_eq!(positions.len(), columns.len(), "a child has every column of its parent");
             self.for_each_row(member, |_, row| {
                 sample.offer(positions.iter().map(|at| &row[usize::from(*at)]));
+                for (at, paths) in &mut paths {
+                    paths.offer(&row[usize::from(positions[*at])]);
+                }
                 Ok(())
             })
             .await?;
@@ -214,16 +232,22 @@ impl Ddl<'_> {
             let message = format!("\"{}\": {rows} rows, {sampled} rows in sample", table.name);
             self.tell(Severity::Info, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
         }
-        Ok(sample)
+        Ok((sample, paths))
     }
 }
 
 /// The statistics of the sampled columns; a table without rows has none.
-fn describe(table: &Relation, columns: &[u16], sample: &Sample, is_inherited: bool) -> Vec<ColumnStatistics> {
+fn describe(
+    table: &Relation,
+    columns: &[u16],
+    (sample, paths): (&Sample, &PathSamples),
+    is_inherited: bool,
+) -> Vec<ColumnStatistics> {
     let columns = columns.iter().enumerate().filter(|_| sample.row_count() > 0);
     let describe = |(index, position): (usize, &u16)| ColumnStatistics {
         position: *position,
         is_inherited,
+        paths: paths.get(&index).map(PathSample::describe).unwrap_or_default(),
         ..distribution::of(sample, index, table.columns.len())
     };
     columns.map(describe).collect()

@@ -51,6 +51,14 @@ impl Sample {
         }
     }
 
+    /// A sample of one column that was drawn elsewhere, from so many rows.
+    pub(super) fn of_values(ty: Type, values: impl Iterator<Item = Datum>, row_count: u64) -> Sample {
+        let mut sample = Sample::new(vec![ty]);
+        values.for_each(|value| sample.offer([&value].into_iter()));
+        sample.row_count = row_count;
+        sample
+    }
+
     /// Counts a row, and perhaps keeps it in place of another.
     pub(super) fn offer<'a>(&mut self, values: impl Iterator<Item = &'a Datum>) {
         let index = self.row_count;

@@ -9,12 +9,12 @@ use futures::StreamExt;
 use serde::{Serialize, de::DeserializeOwned};
 use storage::{Datum, Row};
 use txn::transaction::RowStream;
-use txn::{Key, KeyRange, Node, RowWrite, Transaction};
+use txn::{ChangedRows, Key, KeyRange, Node, RowWrite, Transaction};
 
 use crate::catalog::system;
 use crate::catalog::{
-    Acl, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, Catalog, Database, FIRST_DATABASE, INFORMATION_SCHEMA, PG_CATALOG, PG_TOAST,
-    POSTGRES_DATABASE, POSTGRES_PUBLIC, PUBLIC, Relation, Role, Routine, Schema, UserType,
+    Acl, BOOTSTRAP_ROLE, Basis, CAMBIUM_SCHEMA, Catalog, Database, FIRST_DATABASE, INFORMATION_SCHEMA, PG_CATALOG,
+    PG_TOAST, POSTGRES_DATABASE, POSTGRES_PUBLIC, PUBLIC, Relation, Role, Routine, Schema, UserType,
 };
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -182,6 +182,50 @@ pub async fn load(transaction: &Transaction, version: u64, known: Option<&Catalo
     build(rows, version, known).await
 }
 
+/// As [`load`], but changes `known` if it has the same version and the transaction's writes since are known.
+///
+/// # Errors
+/// As [`load`].
+pub async fn load_own(transaction: &Transaction, version: u64, known: &Catalog) -> SqlResult<Catalog> {
+    let since = match known.basis {
+        Basis::Written(mark) => Some(mark),
+        Basis::Unknown | Basis::Committed => None,
+    };
+    let (mark, rows) = transaction.written_since(REGISTRY, since)?;
+    let is_known = known.version == version && !matches!(known.basis, Basis::Unknown);
+    let mut catalog = match rows.filter(|rows| is_known && are_relations(rows)) {
+        Some(rows) => changed(known, &rows)?,
+        None => load(transaction, version, Some(known)).await?,
+    };
+    catalog.is_private = true;
+    catalog.basis = Basis::Written(mark);
+    Ok(catalog)
+}
+
+/// Only relations are changed in place. Other objects are few, and seldom made.
+fn are_relations(rows: &ChangedRows) -> bool {
+    rows.iter().all(|(key, _)| key.first() == Some(&(Kind::Relation as u8)))
+}
+
+/// A catalog with some relations replaced.
+fn changed(known: &Catalog, rows: &ChangedRows) -> SqlResult<Catalog> {
+    let mut catalog = known.clone();
+    // All go first: one may get the name that another had.
+    for (key, _) in rows {
+        catalog.texts.remove(key);
+        id_of(key).into_iter().for_each(|id| catalog.remove(id));
+    }
+    for (key, row) in rows {
+        row.iter()
+            .try_for_each(|row| decode(&mut catalog, key, row, Some(known)))?;
+    }
+    Ok(catalog)
+}
+
+fn id_of(key: &Key) -> Option<u32> {
+    key.get(1..5).and_then(|id| id.try_into().ok()).map(u32::from_be_bytes)
+}
+
 /// As [`load`], of rows that somebody else reads.
 pub async fn build(mut rows: RowStream, version: u64, known: Option<&Catalog>) -> SqlResult<Catalog> {
     let mut catalog = Catalog::clone(&SYSTEM);
@@ -199,9 +243,20 @@ pub async fn build(mut rows: RowStream, version: u64, known: Option<&Catalog>) -
 /// # Errors
 /// XX001 when a row cannot be decoded; what reading reports.
 pub fn read(node: &Node, known: Option<&Catalog>) -> SqlResult<Catalog> {
+    if let Some(known) = known.filter(|known| matches!(known.basis, Basis::Committed))
+        && let Some((version, rows)) = node.registry_since(REGISTRY, known.version)?
+        && are_relations(&rows)
+    {
+        return Ok(Catalog {
+            version,
+            basis: Basis::Committed,
+            ..changed(known, &rows)?
+        });
+    }
     let (version, rows) = node.registry(REGISTRY)?;
     let mut catalog = Catalog::clone(&SYSTEM);
     catalog.version = version;
+    catalog.basis = Basis::Committed;
     for (key, row) in &rows {
         decode(&mut catalog, key, row, known)?;
     }
@@ -268,7 +323,7 @@ fn decode(catalog: &mut Catalog, key: &Key, row: &Row, known: Option<&Catalog>) 
             catalog.add_schema(schema);
         }
         Some(kind) if *kind == Kind::Relation as u8 => {
-            let id = key.get(1..5).and_then(|id| id.try_into().ok()).map(u32::from_be_bytes);
+            let id = id_of(key);
             let same = known_text
                 .and(id.zip(known))
                 .and_then(|(id, known)| known.relations.get(&id).cloned());

@@ -18,6 +18,7 @@ use txn::{IndexPlace, Node, Transaction, TransactionOptions, TxnError};
 
 use crate::bind::Purpose;
 use crate::catalog::registry::{self, OID_SEQUENCE};
+use crate::catalog::system_key::SystemLookup;
 use crate::catalog::{Catalog, FIRST_USER_OID, Index, Relation, SystemRows};
 use crate::modify::{self, TableProgram};
 use crate::relational::adaptive::ColumnarEngine;
@@ -34,8 +35,13 @@ const ROW_ID_BLOCK: u32 = 1 << 16;
 /// Computes the rows of `pg_catalog`, `information_schema` and `cambium`.
 #[async_trait]
 pub trait SystemRelations: Sync {
-    /// The rows of a system relation or of a sequence, in the order of its columns.
-    async fn rows(&self, relation: &Relation, context: &StatementContext) -> SqlResult<SystemRows>;
+    /// The rows of a system relation or of a sequence, in the order of its columns; perhaps only those of a look-up.
+    async fn rows(
+        &self,
+        relation: &Relation,
+        lookup: Option<&SystemLookup>,
+        context: &StatementContext,
+    ) -> SqlResult<SystemRows>;
 }
 
 /// What the executor calls in the crates above it.
@@ -179,9 +185,7 @@ impl Executor {
         let catalog = async move {
             let version = self.node.newest_registry_version();
             transaction.next_command();
-            let mut catalog = registry::load(transaction, version, Some(known)).await?;
-            catalog.is_private = true;
-            Ok(Arc::new(catalog))
+            Ok(Arc::new(registry::load_own(transaction, version, known).await?))
         };
         catalog.boxed()
     }

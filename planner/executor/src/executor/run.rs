@@ -11,6 +11,7 @@ use storage::Datum;
 use super::Executor;
 use crate::SqlResult;
 use crate::bound::{ColumnId, Modify, Rel};
+use crate::catalog::system_key::SystemLookup;
 use crate::catalog::{Relation, SystemRows};
 use crate::modify::run::Outcome;
 use crate::modify::{self, ModifyPlan};
@@ -149,8 +150,12 @@ impl ModifyHook for Hook {
         modify::finish(&self.executor, &self.context, &runtime.writes).await
     }
 
-    async fn system_rows(&self, relation: &Relation) -> SqlResult<SystemRows> {
-        self.executor.extensions.system.rows(relation, &self.context).await
+    async fn system_rows(&self, relation: &Relation, lookup: Option<&SystemLookup>) -> SqlResult<SystemRows> {
+        self.executor
+            .extensions
+            .system
+            .rows(relation, lookup, &self.context)
+            .await
     }
 
     fn columnar(&self) -> Option<&'static dyn ColumnarEngine> {

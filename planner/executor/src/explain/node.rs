@@ -40,6 +40,8 @@ pub enum Kind {
     Plain(&'static str),
     SeqScan(Target),
     IndexScan {
+        /// Whether no row is fetched.
+        is_index_only: bool,
         target: Target,
         index: String,
         backward: bool,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use storage::Datum;
 use storage::key::{KeyOrder, check_size, encode_column, encode_columns};
 
-use crate::catalog::Index;
+use crate::catalog::{Index, IndexKey};
 use crate::eval::EvalContext;
 use crate::modify::program::{IndexProgram, TableProgram};
 use crate::{SqlError, SqlResult};
@@ -68,7 +68,7 @@ pub fn write_entry(
     for (program, key) in index.keys.iter().zip(&index.index.keys) {
         let value = program.program.eval(row, context)?;
         has_null |= value.is_null();
-        encode_column(out, &as_key(&value, key.ty), crate::relational::bounds::order_of(key));
+        encode_column(out, &as_key(&value, key.ty), key.order());
     }
     check_size(out)?;
     Ok(Some(has_null && !index.index.nulls_not_distinct))
@@ -79,12 +79,10 @@ pub fn write_entry(
 /// # Errors
 /// 54000 for a key that is too long.
 pub fn write_primary_key(out: &mut Vec<u8>, program: &TableProgram, row: &[Datum]) -> SqlResult<()> {
-    for at in program.primary_key.iter().map(|at| usize::from(*at)) {
-        encode_column(
-            out,
-            &as_key(&row[at], program.table.columns[at].ty),
-            KeyOrder::default(),
-        );
+    let keys = program.table.primary_key().map_or(&[][..], |index| &index.keys);
+    debug_assert_eq!(keys.len(), program.primary_key.len());
+    for (at, key) in program.primary_key.iter().map(|at| usize::from(*at)).zip(keys) {
+        encode_column(out, &as_key(&row[at], program.table.columns[at].ty), key.order());
     }
     Ok(check_size(out)?)
 }
@@ -94,15 +92,7 @@ pub fn write_primary_key(out: &mut Vec<u8>, program: &TableProgram, row: &[Datum
 /// # Errors
 /// 54000 for a value that is too long for an index.
 pub fn encode(index: &Index, values: &[Datum]) -> SqlResult<Bytes> {
-    let orders: Vec<KeyOrder> = index
-        .keys
-        .iter()
-        .take(values.len())
-        .map(|key| KeyOrder {
-            descending: key.descending,
-            nulls_first: key.nulls_first,
-        })
-        .collect();
+    let orders: Vec<KeyOrder> = index.keys.iter().map(IndexKey::order).collect();
     let values: Vec<Cow<'_, Datum>> = values
         .iter()
         .zip(&index.keys)

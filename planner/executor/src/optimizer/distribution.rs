@@ -18,6 +18,8 @@ pub(crate) struct Distribution {
     distinct: f64,
     common: Vec<(Datum, f64)>,
     histogram: Vec<Datum>,
+    /// Of a JSON path: the type that values are converted to before they are looked up.
+    path_type: Option<u32>,
 }
 
 /// The number of distinct values of a column, if its type has an order.
@@ -39,6 +41,23 @@ impl Distribution {
             distinct: distinct_count(statistics, rows).unwrap_or(rows.max(1.0)),
             common: common.collect(),
             histogram: statistics.histogram.iter().filter_map(value).collect(),
+            path_type: None,
+        }
+    }
+
+    /// As [`Self::new`], for the values at a JSON path.
+    pub(crate) fn of_path(statistics: &ColumnStatistics, rows: f64) -> Distribution {
+        Distribution {
+            path_type: Some(statistics.type_oid),
+            ..Distribution::new(statistics, rows)
+        }
+    }
+
+    /// A value in the form of those in the statistics; `None` if it has none.
+    pub(crate) fn comparable(&self, value: Datum) -> Option<Datum> {
+        match self.path_type {
+            Some(ty) => super::json_path::as_stored(&value, ty),
+            None => Some(value),
         }
     }
 
@@ -137,6 +156,7 @@ mod tests {
         // A tenth is NULL, half is 7, and the rest is spread over 0 to 400.
         let column = Distribution {
             rows: 1000.0,
+            path_type: None,
             nulls: 0.1,
             distinct: 401.0,
             common: vec![(Datum::Int4(7), 0.5)],

@@ -1,11 +1,12 @@
 //! Row counts and costs of relations. The unit of cost is one row of a table scan.
 
 use super::comparisons::column_of;
-use super::estimator::{Estimator, Origin};
+use super::estimator::Estimator;
 use super::selectivity::conjuncts_of;
 use crate::bound::visit::{for_each_child, for_each_input};
 use crate::bound::{ColumnId, Expr, JoinKind, Rel, Scan};
 use crate::catalog::Relation;
+use crate::relational::build::system::{filtered_system_scan, system_condition};
 
 /// Rows of a table that was never analyzed. An analyzed one counts as large from this size on; a smaller one may have grown
 /// since, so its indexes are used as if nothing were known.
@@ -46,6 +47,11 @@ pub(crate) fn filtered_scan(rel: &Rel) -> Option<(&Scan, &[Expr])> {
     }
 }
 
+/// Whether it reads a system relation's rows of a few relations.
+fn is_catalog_lookup(rel: &Rel) -> bool {
+    filtered_system_scan(rel).is_some_and(|(scan, conjuncts)| system_condition(scan, conjuncts).is_some())
+}
+
 impl Estimator<'_> {
     /// Rows that a relation is thought to give.
     pub(crate) fn rows(&self, rel: &Rel) -> f64 {
@@ -60,6 +66,7 @@ impl Estimator<'_> {
             Rel::CteRef { cte, .. } => self.cte_rows.borrow().get(cte).copied().unwrap_or(LARGE_ROWS_MIN),
             Rel::Values { rows, .. } => rows.len() as f64,
             Rel::FunctionScan { .. } => 100.0,
+            Rel::Filter { .. } if is_catalog_lookup(rel) => 1.0,
             Rel::Filter { input, predicate } => self.rows(input) * self.selectivity(conjuncts_of(predicate)),
             Rel::Join {
                 kind, left, right, on, ..
@@ -101,15 +108,13 @@ impl Estimator<'_> {
 
     /// The number of different values of some keys among so many rows.
     pub(crate) fn group_count<'e>(&self, rows: f64, keys: impl Iterator<Item = &'e Expr>) -> f64 {
-        let distinct: Option<f64> = keys.map(|key| self.origin(key).and_then(Origin::distinct)).product();
+        let distinct: Option<f64> = keys.map(|key| self.origin(key)?.distinct()).product();
         distinct.unwrap_or(rows / 5.0).min(rows).max(1.0)
     }
 
     /// Whether the groups of a relation are known to be many, and small.
     pub(crate) fn has_many_groups<'e>(&self, input: &Rel, keys: impl Iterator<Item = &'e Expr>) -> bool {
-        let known: f64 = keys
-            .filter_map(|key| self.origin(key).and_then(Origin::distinct))
-            .product();
+        let known: f64 = keys.filter_map(|key| self.origin(key)?.distinct()).product();
         known > MANY_GROUPS_MIN && known * GROUP_ROWS_MIN > self.rows(input)
     }
 

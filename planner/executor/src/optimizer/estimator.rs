@@ -15,10 +15,11 @@ use storage::Datum;
 use super::comparisons::column_of;
 use super::distribution::{Distribution, distinct_count};
 use super::estimate::{LARGE_ROWS_MIN, rows_of_table};
-use super::probe::{Probe, Test, holds};
+use super::json_path::{has_same_order, path_of};
+use super::probe::{Containment, Probe, Test, holds};
 use crate::bound::visit::{for_each_expr, for_each_rel};
 use crate::bound::{ColumnId, CteId, Expr, ExprKind, OutputColumn, Rel, RelationRef};
-use crate::catalog::statistics::ColumnStatistics;
+use crate::catalog::statistics::{ColumnStatistics, PathStatistics};
 use crate::catalog::{Index, IndexSource};
 use crate::eval::{Compiler, EvalContext, Layout, OuterScope, Program, SessionView};
 
@@ -33,13 +34,26 @@ pub(crate) struct Origin {
     /// Tells the scans of one table apart: the first column of the scan.
     pub(crate) scan: ColumnId,
     is_inherited: bool,
+    /// Which of the column's analyzed JSON paths it is, if it is not the whole column.
+    path: Option<usize>,
 }
 
 impl Origin {
     pub(super) fn statistics(&self) -> Option<&ColumnStatistics> {
         self.table.analyzed_row_count()?;
         let mut columns = self.table.column_statistics();
-        columns.find(|column| column.position == self.position && column.is_inherited == self.is_inherited)
+        let column =
+            columns.find(|column| column.position == self.position && column.is_inherited == self.is_inherited)?;
+        Some(self.path.map_or(column, |path| &column.paths[path].values))
+    }
+
+    /// Whether two are the same value of the same scan.
+    pub(super) fn is_same(&self, other: &Origin) -> bool {
+        self.key() == other.key()
+    }
+
+    fn key(&self) -> OriginKey {
+        (self.scan, self.position, self.path)
     }
 
     /// The number of distinct values, if the table was analyzed.
@@ -53,9 +67,12 @@ impl Origin {
             let first = index.keys.first().map(|key| &key.source);
             index.predicate.is_none() && matches!(first, Some(IndexSource::Column(column)) if *column == self.position)
         };
-        self.table.indexes.iter().filter(leads)
+        self.table.indexes.iter().filter(|_| self.path.is_none()).filter(leads)
     }
 }
+
+/// Scan, column and path.
+type OriginKey = (ColumnId, u16, Option<usize>);
 
 /// What planning has asked about parameters.
 #[derive(Default)]
@@ -64,7 +81,7 @@ pub(crate) struct Dependencies {
     /// The plan is right only while these hold (E1).
     pub(crate) assumptions: Vec<Program>,
     /// The columns and parameters that have a probe.
-    probed: AHashSet<(Option<ColumnId>, Vec<usize>)>,
+    probed: AHashSet<(Option<OriginKey>, Vec<usize>)>,
 }
 
 /// Estimates for one query.
@@ -74,7 +91,7 @@ pub(crate) struct Estimator<'a> {
     origins: AHashMap<ColumnId, Origin>,
     /// Whether any table of the query is analyzed and large.
     has_large_table: bool,
-    distributions: RefCell<AHashMap<(ColumnId, u16), Arc<Distribution>>>,
+    distributions: RefCell<AHashMap<OriginKey, Arc<Distribution>>>,
     /// Rows of the CTEs that were optimized so far; inside a recursive one, of its working table.
     pub(super) cte_rows: RefCell<AHashMap<CteId, f64>>,
     dependencies: RefCell<Dependencies>,
@@ -106,6 +123,7 @@ impl<'a> Estimator<'a> {
                         position: *position,
                         scan: scan.columns[0].0.id,
                         is_inherited: scan.members.is_some(),
+                        path: None,
                     };
                     self.origins.insert(column.id, origin);
                 }
@@ -133,9 +151,35 @@ impl<'a> Estimator<'a> {
         self.has_large_table
     }
 
-    /// The stored column that an expression is.
-    pub(crate) fn origin(&self, expr: &Expr) -> Option<&Origin> {
-        self.origins.get(&column_of(expr)?)
+    /// The stored column, or the analyzed JSON path in one, that an expression is.
+    pub(crate) fn origin(&self, expr: &Expr) -> Option<Origin> {
+        if let Some(column) = column_of(expr) {
+            return self.origins.get(&column).cloned();
+        }
+        let (column, steps) = path_of(expr)?;
+        let whole = self.origins.get(&column)?;
+        let path = whole.statistics()?.paths.iter().position(|path| path.steps == steps)?;
+        Some(Origin {
+            path: Some(path),
+            ..whole.clone()
+        })
+    }
+
+    /// The share of rows whose `column` contains a document, if the statistics of its paths tell.
+    pub(super) fn containing(&self, column: &Expr, document: &Expr) -> Option<f64> {
+        let origin = self.origin(column)?;
+        let (paths, rows) = (&origin.statistics()?.paths, rows_of_table(&origin.table));
+        let decoded = |path: &PathStatistics| (path.steps.clone(), Distribution::of_path(&path.values, rows));
+        let test = Containment {
+            document: constant(document).filter(|_| !paths.is_empty())?,
+            paths: paths.iter().map(decoded).collect(),
+            rows,
+        };
+        let share = test.share(&self.context());
+        if is_large(&origin.table) {
+            self.record(Some(origin.key()), &[document], Probe::Contains(test));
+        }
+        share
     }
 
     /// The share of rows whose `column` passes a test with some values. `None` without statistics, or if a value is not known.
@@ -153,8 +197,16 @@ impl<'a> Estimator<'a> {
         if matches!(test, Test::Equal(_)) && statistics.common.is_empty() {
             return None;
         }
-        let decoded = || Arc::new(Distribution::new(statistics, rows_of_table(&origin.table)));
-        let key = (origin.scan, origin.position);
+        let is_ordered = matches!(test, Test::Range(..) | Test::Prefix(..));
+        if origin.path.is_some() && is_ordered && !has_same_order(column.ty.oid, statistics.type_oid) {
+            return None;
+        }
+        let decode = match origin.path {
+            Some(_) => Distribution::of_path,
+            None => Distribution::new,
+        };
+        let decoded = || Arc::new(decode(statistics, rows_of_table(&origin.table)));
+        let key = origin.key();
         let distribution = self
             .distributions
             .borrow_mut()
@@ -163,7 +215,7 @@ impl<'a> Estimator<'a> {
             .clone();
         let share = test.share(&distribution, &self.context());
         if is_large(&origin.table) {
-            self.record(column_of(column), values, Probe::Rows(distribution, test));
+            self.record(Some(key), values, Probe::Rows(distribution, test));
         }
         share
     }
@@ -206,7 +258,7 @@ impl<'a> Estimator<'a> {
         }
     }
 
-    fn record(&self, column: Option<ColumnId>, values: &[&Expr], probe: Probe) {
+    fn record(&self, column: Option<OriginKey>, values: &[&Expr], probe: Probe) {
         let (parameters, mut dependencies) = (parameters_of(values), self.dependencies.borrow_mut());
         let has_room = dependencies.probes.len() < PROBE_COUNT_MAX;
         if !parameters.is_empty() && has_room && dependencies.probed.insert((column, parameters)) {

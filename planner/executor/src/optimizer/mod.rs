@@ -27,6 +27,8 @@ pub mod estimate;
 pub(crate) mod estimator;
 pub(crate) mod fold;
 pub(crate) mod inline;
+mod json_path;
+mod late_subqueries;
 mod normalize;
 pub(crate) mod order;
 pub(crate) mod probe;

@@ -26,14 +26,15 @@ impl Test {
     /// The share of rows that pass; `None` if a value cannot be computed.
     pub(crate) fn share(&self, column: &Distribution, context: &EvalContext<'_>) -> Option<f64> {
         let value = |program: &Program| program.eval(&[], context).ok();
+        let single = |program: &Program| column.comparable(value(program)?);
         let bound = |bound: &Bound<Program>| match bound {
-            Bound::Included(program) => value(program).map(Bound::Included),
-            Bound::Excluded(program) => value(program).map(Bound::Excluded),
+            Bound::Included(program) => single(program).map(Bound::Included),
+            Bound::Excluded(program) => single(program).map(Bound::Excluded),
             Bound::Unbounded => Some(Bound::Unbounded),
         };
         let range = |(from, to): (Bound<Datum>, Bound<Datum>)| column.range((from.as_ref(), to.as_ref()));
         let share = match self {
-            Test::Equal(program) => column.equal(&value(program)?),
+            Test::Equal(program) => column.equal(&single(program)?),
             Test::AnyOf(program) => any_of(column, &value(program)?.as_array()?.elements),
             Test::Range(from, to) => range((bound(from)?, bound(to)?)),
             Test::Prefix(prefix, program) => range(prefix.range(value(program)?.as_str()?)?),
@@ -45,7 +46,34 @@ impl Test {
 fn any_of(column: &Distribution, values: &[Datum]) -> f64 {
     const LOOKED_AT_MAX: usize = 32;
     let (first, rest) = values.split_at(values.len().min(LOOKED_AT_MAX));
-    first.iter().map(|value| column.equal(value)).sum::<f64>() + rest.len() as f64 * column.mean()
+    let share = |value: &Datum| {
+        column
+            .comparable(value.clone())
+            .map_or(column.mean(), |value| column.equal(&value))
+    };
+    first.iter().map(share).sum::<f64>() + rest.len() as f64 * column.mean()
+}
+
+/// `column @> document`, with the statistics of the column's paths.
+#[derive(Debug)]
+pub(crate) struct Containment {
+    pub(crate) document: Program,
+    pub(crate) paths: Vec<(Vec<String>, Distribution)>,
+    pub(crate) rows: f64,
+}
+
+impl Containment {
+    /// The share of rows that have the document's values at all analyzed paths; `None` if it has no such path.
+    pub(crate) fn share(&self, context: &EvalContext<'_>) -> Option<f64> {
+        let Datum::Jsonb(document) = self.document.eval(&[], context).ok()? else {
+            return None;
+        };
+        let shares = self.paths.iter().filter_map(|(steps, values)| {
+            let wanted = values.comparable(Datum::Jsonb(document.path(steps)?))?;
+            Some(values.equal(&wanted))
+        });
+        shares.reduce(|all, one| all * one)
+    }
 }
 
 /// Something that depends on parameters and may decide the plan.
@@ -53,6 +81,8 @@ fn any_of(column: &Distribution, values: &[Datum]) -> f64 {
 pub(crate) enum Probe {
     /// How many rows pass a test.
     Rows(Arc<Distribution>, Test),
+    /// How many rows contain a document.
+    Contains(Containment),
     /// A LIMIT or OFFSET.
     Count(Program),
     /// Whether a partial index has the rows that are asked for.
@@ -65,6 +95,7 @@ impl Probe {
         let of_rows = |rows: f64| rows.max(1.0).log(CLASS_FACTOR) as u8;
         match self {
             Probe::Rows(column, test) => Some(of_rows(test.share(column, context)? * column.rows)),
+            Probe::Contains(test) => Some(of_rows(test.share(context)? * test.rows)),
             Probe::Count(program) => Some(of_rows(program.eval(&[], context).ok()?.as_i64()? as f64)),
             Probe::Guard(program) => Some(u8::from(holds(program, context))),
         }

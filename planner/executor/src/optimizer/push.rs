@@ -259,14 +259,17 @@ pub(crate) fn can_look_up(rel: &Rel) -> bool {
 
 /// Semi and anti joins over a relation, each condition spread over the sides.
 pub(crate) fn existence_joins(estimator: &Estimator<'_>, mut rel: Rel, joins: Vec<Unnested>) -> Rel {
-    for Unnested { kind, right, on } in joins {
+    for Unnested { kind, mut right, on } in joins {
         let left_columns = produced_by(&rel);
-        let (right_only, on) = on
+        let (right_only, mut on) = on
             .into_iter()
             .flat_map(normalized_conjuncts)
             .partition::<Vec<_>, _>(|conjunct| {
                 !conjunct.has_subquery() && conjunct.columns().is_disjoint(&left_columns)
             });
+        if right_only.is_empty() {
+            super::late_subqueries::postpone(estimator, &rel, &mut right, &mut on);
+        }
         let right = Box::new(push(estimator, right, right_only));
         rel = Rel::Join {
             kind,

@@ -67,7 +67,8 @@ impl Estimator<'_> {
         }
         while let Some(first) = bounds.pop() {
             let is_opposite = |other: &Restriction<'_>| {
-                let is_same_column = column_of(first.column).is_some_and(|own| column_of(other.column) == Some(own));
+                let is_same_column = column_of(first.column).is_some_and(|own| column_of(other.column) == Some(own))
+                    || (self.origin(first.column).zip(self.origin(other.column))).is_some_and(|(a, b)| a.is_same(&b));
                 is_same_column && other.is_lower() != first.is_lower()
             };
             let second = bounds.iter().position(is_opposite).map(|at| bounds.swap_remove(at));
@@ -80,7 +81,9 @@ impl Estimator<'_> {
     pub(crate) fn knows_join(&self, conjuncts: &[Expr]) -> bool {
         let is_analyzed = |restriction: Restriction<'_>| {
             restriction.comparison == Comparison::Equal
-                && self.origin(restriction.column).and_then(Origin::distinct).is_some()
+                && self
+                    .origin(restriction.column)
+                    .is_some_and(|origin| origin.distinct().is_some())
         };
         conjuncts
             .iter()
@@ -89,7 +92,7 @@ impl Estimator<'_> {
     }
 
     /// An equality between analyzed columns of two scans.
-    fn equal_columns(&self, conjunct: &Expr) -> Option<[&Origin; 2]> {
+    fn equal_columns(&self, conjunct: &Expr) -> Option<[Origin; 2]> {
         let restriction = self.restriction(conjunct)?;
         let mut pair = [self.origin(restriction.column)?, self.origin(restriction.value)?];
         pair.sort_by_key(|origin| origin.scan);
@@ -161,7 +164,8 @@ impl Estimator<'_> {
     }
 
     fn nulls(&self, column: &Expr, unknown: f64) -> f64 {
-        let statistics = self.origin(column).and_then(Origin::statistics);
+        let origin = self.origin(column);
+        let statistics = origin.as_ref().and_then(Origin::statistics);
         statistics.map_or(unknown, |statistics| f64::from(statistics.null_fraction))
     }
 
@@ -188,6 +192,9 @@ impl Estimator<'_> {
             }
             ExprKind::Call { function, args } => match (Prefix::of(function), args.as_slice()) {
                 (Some(prefix), [column, pattern]) => self.starting(column, prefix, pattern),
+                (None, [column, document]) if function.name == "jsonb_contains" && !function.is_routine() => {
+                    self.containing(column, document).unwrap_or(OTHER)
+                }
                 (None, [column, pattern]) if function.name == "textnlike" && !function.is_routine() => {
                     (1.0 - self.starting(column, Prefix::Pattern, pattern) - self.nulls(column, 0.0)).max(0.0)
                 }
@@ -204,12 +211,12 @@ impl Estimator<'_> {
 }
 
 /// Several equalities between two tables are taken for a foreign key: they have no more values than the smaller table has rows.
-fn join_selectivity(mut pairs: Vec<[&Origin; 2]>) -> f64 {
-    let scans = |pair: &[&Origin; 2]| pair.map(|origin| origin.scan);
+fn join_selectivity(mut pairs: Vec<[Origin; 2]>) -> f64 {
+    let scans = |pair: &[Origin; 2]| pair.each_ref().map(|origin| origin.scan);
     pairs.sort_by_key(scans);
-    let of_tables = |pairs: &[[&Origin; 2]]| {
-        let distinct = |pair: &[&Origin; 2]| pair.iter().filter_map(|origin| origin.distinct()).fold(1.0, f64::max);
-        let [left, right] = pairs[0].map(|origin| rows_of_table(&origin.table));
+    let of_tables = |pairs: &[[Origin; 2]]| {
+        let distinct = |pair: &[Origin; 2]| pair.iter().filter_map(|origin| origin.distinct()).fold(1.0, f64::max);
+        let [left, right] = pairs[0].each_ref().map(|origin| rows_of_table(&origin.table));
         let combined = pairs.iter().map(distinct).product::<f64>().min(left.min(right));
         1.0 / pairs.iter().map(distinct).fold(combined, f64::max)
     };

@@ -7,7 +7,7 @@ use txn::{IndexId, Key, KeyRange};
 use crate::catalog::{Index, IndexKey, Relation};
 use crate::eval::{EvalContext, Program};
 use crate::optimizer::comparisons::Prefix;
-use crate::relational::bounds::{End, KeyBound, Narrowed, order_of};
+use crate::relational::bounds::{End, KeyBound, Narrowed};
 use crate::{SqlError, SqlResult};
 
 pub use planner_binder::key_values::key_value;
@@ -93,7 +93,7 @@ impl Target {
 
 /// How an index orders its keys' bytes.
 pub fn key_orders(index: &Index) -> Vec<KeyOrder> {
-    index.keys.iter().map(order_of).collect()
+    index.keys.iter().map(IndexKey::order).collect()
 }
 
 impl Access {
@@ -183,7 +183,7 @@ impl IndexAccess {
             let Some(value) = equal_value(program.as_ref(), column, context)? else {
                 return Ok(None);
             };
-            encode_column(&mut key, &value, order_of(column));
+            encode_column(&mut key, &value, column.order());
         }
         Ok(Some(key.into()))
     }

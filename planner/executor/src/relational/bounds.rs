@@ -5,7 +5,7 @@
 use std::ops::Bound;
 
 use storage::Datum;
-use storage::key::{KeyOrder, encode_column, prefix_end};
+use storage::key::{encode_column, prefix_end};
 use txn::{Key, KeyRange};
 
 use crate::SqlResult;
@@ -82,7 +82,7 @@ impl<'a> Narrowed<'a> {
     /// All values but NULL, which satisfies no comparison.
     pub(super) fn not_null(prefix: &'a [u8], keys: &'a [IndexKey]) -> Self {
         let mut null = prefix.to_vec();
-        encode_column(&mut null, &Datum::Null, order_of(&keys[0]));
+        encode_column(&mut null, &Datum::Null, keys[0].order());
         let (from, to) = match keys[0].nulls_first {
             true => (prefix_end(&null), prefix_end(prefix)),
             false => (Some(prefix.to_vec()), Some(null)),
@@ -133,7 +133,7 @@ impl<'a> Narrowed<'a> {
     fn cut(&mut self, values: &[Datum], is_inclusive: bool, end: End) {
         let mut edge = self.prefix.to_vec();
         for (value, key) in values.iter().zip(self.keys) {
-            encode_column(&mut edge, value, order_of(key));
+            encode_column(&mut edge, value, key.order());
         }
         // In a descending column a lower bound of values is an upper bound of keys.
         let is_start = (end == End::Lower) != self.keys[0].descending;
@@ -148,13 +148,5 @@ impl<'a> Narrowed<'a> {
             false => (&mut self.range.to, Ord::min),
         };
         *known = known.take().into_iter().chain(edge).reduce(tighter);
-    }
-}
-
-/// How an index orders the bytes of a key.
-pub(crate) fn order_of(key: &IndexKey) -> KeyOrder {
-    KeyOrder {
-        descending: key.descending,
-        nulls_first: key.nulls_first,
     }
 }

@@ -22,6 +22,7 @@ pub mod batch;
 pub mod bounds;
 pub mod build;
 pub mod conditions;
+pub mod covering;
 mod deep;
 pub mod evaluator;
 pub mod keyed;

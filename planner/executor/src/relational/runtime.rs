@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use txn::Key;
 
 use crate::bound::{ColumnId, CteId, Modify};
+use crate::catalog::system_key::SystemLookup;
 use crate::catalog::{Relation, SystemRows};
 use crate::eval::{EvalContext, SubqueryRows};
 use crate::explain::Observer;
@@ -43,7 +44,7 @@ pub trait ModifyHook: Send + Sync {
     async fn finish(&self, runtime: &Runtime) -> SqlResult<()>;
 
     /// Rows of a relation that the server computes.
-    async fn system_rows(&self, relation: &Relation) -> SqlResult<SystemRows> {
+    async fn system_rows(&self, relation: &Relation, _: Option<&SystemLookup>) -> SqlResult<SystemRows> {
         Err(SqlError::unsupported(format!("reading {} here", relation.name)))
     }
 

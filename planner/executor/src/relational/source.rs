@@ -27,7 +27,7 @@ pub trait RowSource: Send + Sync {
     async fn shares(&self, _: TableId, _: &[KeyRange]) -> SqlResult<Option<Shares>> {
         Ok(None)
     }
-    /// Entries of an index in value order; they may be stale, so the row they name is checked again.
+    /// Entries of an index in value order, as of the same snapshot as the rows.
     fn scan_index(&self, table: TableId, index: IndexId, global: bool, range: KeyRange, reverse: bool) -> EntryStream;
     /// One row.
     async fn get(&self, table: TableId, key: &Key) -> SqlResult<Option<Row>>;

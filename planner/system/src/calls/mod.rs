@@ -175,14 +175,7 @@ impl Calls<'_> {
     }
 
     fn index_at(&self, args: &[Datum]) -> Option<(&Arc<Relation>, &Index)> {
-        let id = number(args, 0)?;
-        self.catalog.relations.values().find_map(|relation| {
-            relation
-                .indexes
-                .iter()
-                .find(|index| index.id == id)
-                .map(|index| (relation, index))
-        })
+        self.catalog.index_by_id(number(args, 0)?)
     }
 
     fn constraint_definition(&self, args: &[Datum]) -> Datum {

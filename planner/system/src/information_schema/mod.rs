@@ -8,7 +8,7 @@ use storage::Datum;
 
 use super::attributes::has_default;
 use super::builder::{Builder, is_system_view, maybe, text};
-use super::schema::{role_name, schema_name, visible};
+use super::schema::{role_name, schema_name};
 use super::visibility::{ANY, ON_COLUMNS, OWNER_ONLY, granted, is_granted};
 use super::{SystemContext, deparse, query};
 use crate::catalog::{Acl, Identity, Relation, RelationKind, Schema, Sequence, UserTypeKind, ViewCheck, acl};
@@ -177,7 +177,11 @@ fn columns(rows: &mut Builder, context: &SystemContext<'_>) {
 /// The sequence behind an identity column.
 fn identity_sequence<'a>(context: &'a SystemContext<'_>, table: u32, position: u16) -> Option<&'a Sequence> {
     let owned = Some((table, position));
-    let mut sequences = visible(context).filter_map(|relation| relation.sequence.as_ref());
+    let mut sequences = context
+        .catalog
+        .relations
+        .values()
+        .filter_map(|relation| relation.sequence.as_ref());
     sequences.find(|sequence| sequence.owned_by == owned)
 }
 

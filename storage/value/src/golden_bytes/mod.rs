@@ -106,6 +106,7 @@ fn keys() {
         for (name, datum) in named_datums() {
             for (suffix, descending) in [("", false), (" descending", true)] {
                 let order = KeyOrder {
+                    shard_part: None,
                     descending,
                     nulls_first: descending,
                 };

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use super::shard_key::{MARKS, ShardPart};
 use crate::datum::utc_time;
 use crate::{Array, Datum, Interval, Jsonb, Numeric, StorageError, StorageResult};
 
 /// NULLS FIRST
 const NULL_FIRST: u8 = 0x00;
 /// NULLS LAST
-const NULL_LAST: u8 = 0xFF;
+pub(super) const NULL_LAST: u8 = 0xFF;
 /// Set in the marker of a descending column.
 const DESCENDING: u8 = 0x40;
 /// Behind the elements of an array or record; below every marker.
@@ -40,12 +41,14 @@ const ARRAY: u8 = 0x14;
 const RECORD: u8 = 0x15;
 
 /// How one column of a key is ordered. The default is ascending with NULLs last, as in PostgreSQL.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyOrder {
     /// DESC
     pub descending: bool,
     /// NULLS FIRST (PostgreSQL's default for DESC)
     pub nulls_first: bool,
+    /// Its place in the shard key, if it has one. That does not change the order.
+    pub shard_part: Option<ShardPart>,
 }
 
 /// Appends one column.
@@ -54,7 +57,10 @@ pub fn encode_column(out: &mut Vec<u8>, value: &Datum, order: KeyOrder) {
     write_datum(out, value);
     if value.is_null() {
         out[start] = if order.nulls_first { NULL_FIRST } else { NULL_LAST };
-    } else if order.descending {
+        return;
+    }
+    out[start] |= order.shard_part.map_or(0, ShardPart::marks);
+    if order.descending {
         out[start] |= DESCENDING;
         out[start + 1..].iter_mut().for_each(|byte| *byte = !*byte);
     }
@@ -106,12 +112,11 @@ pub fn read_column(key: &[u8]) -> Option<(Datum, &[u8])> {
         return Some((Datum::Null, body));
     }
     if marker & DESCENDING == 0 {
-        return read_datum(key, 0);
+        return read_value(marker & !MARKS, body, 0);
     }
     // The end of a descending column is not known before it is read: read an inverted copy, and map its rest back.
-    let mut inverted: Vec<u8> = body.iter().map(|byte| !byte).collect();
-    inverted.insert(0, marker & !DESCENDING);
-    let (value, rest) = read_datum(&inverted, 0)?;
+    let inverted: Vec<u8> = body.iter().map(|byte| !byte).collect();
+    let (value, rest) = read_value(marker & !(DESCENDING | MARKS), &inverted, 0)?;
     Some((value, &key[key.len() - rest.len()..]))
 }
 
@@ -243,6 +248,10 @@ fn write_array(out: &mut Vec<u8>, array: &Array) {
 
 fn read_datum(input: &[u8], depth: usize) -> Option<(Datum, &[u8])> {
     let (&tag, rest) = input.split_first()?;
+    read_value(tag, rest, depth)
+}
+
+fn read_value(tag: u8, rest: &[u8], depth: usize) -> Option<(Datum, &[u8])> {
     Some(match tag {
         NULL_LAST => (Datum::Null, rest),
         BOOL => (Datum::Bool(*rest.first()? != 0), &rest[1..]),

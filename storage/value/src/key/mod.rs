@@ -16,6 +16,7 @@
 
 mod column;
 mod layout;
+mod shard_key;
 
 pub use column::{
     KeyOrder, check_size, decode_columns, encode_column, encode_columns, read_bytes, read_column, write_bytes,
@@ -24,6 +25,7 @@ pub use layout::{
     IndexKey, RowKey, SPACE_INDEX, SPACE_ROW, index_key, index_prefix, index_value_prefix, parse_index_key,
     parse_row_key, prefix_end, row_key, row_prefix, row_versions_prefix, table_prefix,
 };
+pub use shard_key::{ShardKey, ShardPart};
 
 /// Longest encoded key part (a primary key or an index value) in bytes; beyond it 54000 is raised.
 pub const KEY_BYTES_MAX: usize = 8191;

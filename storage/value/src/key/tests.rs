@@ -117,7 +117,7 @@ proptest! {
 
     #[test]
     fn byte_order_is_value_order((a, b) in pair(), descending: bool, nulls_first: bool) {
-        let order = KeyOrder { descending, nulls_first };
+        let order = KeyOrder { descending, nulls_first, shard_part: None };
         let mut expected = a.compare(&b);
         let nulls_differ = a.is_null() != b.is_null();
         if (nulls_differ && nulls_first) || (!nulls_differ && descending) {
@@ -137,7 +137,7 @@ proptest! {
 
     #[test]
     fn keys_round_trip_and_delimit_themselves((a, b) in pair(), (c, _) in pair(), descending: bool) {
-        let order = KeyOrder { descending, nulls_first: descending };
+        let order = KeyOrder { descending, nulls_first: descending, shard_part: None };
         let values = [a, c, b];
         let key = encode_columns(&values, &[order, KeyOrder::default(), order]).expect("short");
         prop_assert_eq!(decode_columns(&key).expect("own key"), values.to_vec());

@@ -1,5 +1,8 @@
 //! Query plans: how many rows they read, and that they never change an answer.
 
+mod catalogs;
+mod index_only;
+mod json_paths;
 mod random;
 mod rows_read;
 

@@ -53,7 +53,7 @@ const QUERIES: &[&str] = &[
 const FEW: f64 = 60.0;
 
 /// The rows that the table scans of a plan have looked at.
-fn read_by(step: &Value) -> f64 {
+pub(super) fn read_by(step: &Value) -> f64 {
     let number = |name: &str| step[name].as_f64().unwrap_or(0.0);
     let is_scan = step["Relation Name"].is_string() && step["Operation"].is_null();
     let own = (number("Actual Rows") + number("Rows Removed by Filter")) * number("Actual Loops");
@@ -61,7 +61,7 @@ fn read_by(step: &Value) -> f64 {
     below + if is_scan { own } else { 0.0 }
 }
 
-async fn explain(client: &Client, statement: &str) -> Result<Value> {
+pub(super) async fn explain(client: &Client, statement: &str) -> Result<Value> {
     let text = rows(client, &format!("EXPLAIN (ANALYZE, FORMAT JSON) {statement}")).await?;
     Ok(serde_json::from_str::<Value>(&text.join("\n"))?[0]["Plan"].take())
 }
@@ -117,7 +117,18 @@ async fn few_rows_are_read_for_few_rows() -> Result<()> {
     }
     estimates_follow_the_statistics(&client).await?;
     cached_plans_follow_their_values(&client).await?;
+    a_subquery_runs_for_partners_only(&client).await?;
     a_correlated_scan_is_hashed(&client).await
+}
+
+async fn a_subquery_runs_for_partners_only(client: &Client) -> Result<()> {
+    let inner = "SELECT bare FROM t b WHERE b.id > 2 AND b.id > (SELECT min(c.id) FROM t c WHERE c.v = b.v)";
+    let query = format!("SELECT id FROM t WHERE id < 9 AND id IN ({inner})");
+    let plan = explain(client, &query).await?;
+    ensure!(read_by(&plan) < 12_200.0, "{plan:#}");
+    let fenced = format!("SELECT id FROM t WHERE id < 9 AND id IN ({inner} OFFSET 0)");
+    assert_eq!(sorted_rows(client, &query).await?, sorted_rows(client, &fenced).await?);
+    Ok(())
 }
 
 async fn estimates_follow_the_statistics(client: &Client) -> Result<()> {

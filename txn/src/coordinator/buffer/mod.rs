@@ -14,7 +14,9 @@ mod additions;
 mod drain;
 mod loads;
 mod merge;
+mod recent;
 mod spill;
+mod squash;
 #[cfg(test)]
 mod tests;
 
@@ -55,6 +57,10 @@ pub(crate) struct Buffer {
     clears: Vec<Buffered<Clear>>,
     loads: Vec<Buffered<Sorted>>,
     journal: Vec<Undo>,
+    /// How often writes were undone.
+    undo_count: u64,
+    /// Of rows in `rows` with many writes.
+    summaries: BTreeMap<(TableId, Key), squash::Summary>,
     /// Tables with a number that was added to, undone or not.
     added_to: SmallVec<[TableId; 1]>,
     /// Rows that went to another key, undone or not.
@@ -193,13 +199,18 @@ impl Overlay {
         self.operations
     }
 
-    fn push(&mut self, write: &Stored) {
+    fn push(&mut self, write: &Stored, squashes: bool) {
         match write {
             Stored::Put(put) => {
                 *self = Overlay {
                     hides_base: true,
                     put: Some(put.clone()),
                     ..Overlay::default()
+                }
+            }
+            Stored::Change(operations) if squashes => {
+                for operation in operations {
+                    squash::push(&mut self.operations, operation.clone());
                 }
             }
             Stored::Change(operations) => self.operations.extend(operations.iter().cloned()),
@@ -272,6 +283,7 @@ impl Buffer {
         self.spilled_tables.extend(self.rows.keys().map(|(table, _)| *table));
         self.spilled = self.mark();
         self.journal = Vec::new();
+        self.summaries.clear();
         (self.rows, self.entries, self.bytes, self.largest, self.grant) = Default::default();
         Ok(())
     }
@@ -307,6 +319,14 @@ impl Buffer {
         self.largest = self.largest.max(bytes);
         let writes = self.rows.entry((table, key.clone())).or_default();
         writes.push(Buffered { command, order, write });
+        // At powers of two only, if the last attempt has left none.
+        let count = writes.len();
+        if count.is_multiple_of(squash::WRITE_COUNT_MIN) {
+            let key = (table, key.clone());
+            if count.is_power_of_two() || self.summaries.contains_key(&key) {
+                self.summarize(key);
+            }
+        }
         self.journal.push(Undo::Row(table, key.clone()));
     }
 
@@ -335,9 +355,14 @@ impl Buffer {
 
     /// Undoes everything since the mark.
     pub(crate) fn roll_back_to(&mut self, mark: u64) -> Result<(), TxnError> {
+        self.undo_count += u64::from(self.mark() > mark);
         while self.mark() > mark {
             match self.journal.pop() {
-                Some(Undo::Row(table, key)) => pop_last(&mut self.rows, (table, key)),
+                Some(Undo::Row(table, key)) => {
+                    let key = (table, key);
+                    self.summaries.remove(&key);
+                    pop_last(&mut self.rows, key);
+                }
                 Some(Undo::Entry(key)) => pop_last(&mut self.entries, key),
                 Some(Undo::Clear) => drop(self.clears.pop()),
                 Some(Undo::Load) => drop(self.loads.pop()),
@@ -366,7 +391,8 @@ impl Buffer {
             return Ok(overlay(&self.writes(&key)?, command, cleared));
         }
         let writes = self.rows.get(&key).map(SmallVec::as_slice).unwrap_or_default();
-        Ok(overlay(writes, command, cleared))
+        let summarized = self.summarized(&key, writes, command).filter(|_| cleared.is_none());
+        Ok(summarized.or_else(|| overlay(writes, command, cleared)))
     }
 
     /// Overlays of a range of rows, in key order (reversed if asked), at most `count_max`.
@@ -583,7 +609,7 @@ fn overlay(writes: &[Buffered<Stored>], command: CommandNumber, cleared: Option<
     };
     let mut any = cleared.is_some();
     for write in writes.iter().filter(seen) {
-        overlay.push(&write.write);
+        overlay.push(&write.write, writes.len() >= squash::WRITE_COUNT_MIN);
         any = true;
     }
     any.then_some(overlay)

@@ -263,6 +263,14 @@ impl Machine {
     /// After the batch was written: readers and the leader learn of it.
     fn publish(&self, applied: Applied) {
         if let Some(remembered) = applied.remembered {
+            if let Some(version) = remembered.registry
+                && remembered.clears.is_empty()
+                && remembered.for_cache.loaded.is_empty()
+            {
+                let keys = remembered.for_cache.versions.iter().map(|written| written.key.clone());
+                let versions = (*self.registry.borrow(), version);
+                self.facts.registry_log.push(versions, keys.collect());
+            }
             for (id, timestamp) in &remembered.clears {
                 self.facts.clears.add(*id, *timestamp);
             }

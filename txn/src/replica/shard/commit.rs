@@ -65,6 +65,7 @@ impl Shard {
         others_stand: impl FnOnce() -> Result<(), TxnError>,
     ) -> Result<Proposed, TxnError> {
         self.await_lease().await;
+        self.facts.load.note(&writes);
         let marked = {
             let mut core = self.core();
             let marked = self.mark(&mut core, (transaction, epoch), writes)?;

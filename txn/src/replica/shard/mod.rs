@@ -25,6 +25,7 @@ pub(crate) mod commit;
 pub(crate) mod drain;
 pub(crate) mod ended;
 pub(crate) mod garbage;
+mod load;
 pub(crate) mod lock;
 pub(crate) mod outbox;
 pub(crate) mod pending;
@@ -101,6 +102,10 @@ pub(crate) struct Facts {
     pub(crate) long_chains: garbage::LongChains,
     /// How often known paths were changed since the replica was opened (of the meta group).
     pub(crate) path_changes: AtomicU64,
+    /// Of the meta group.
+    pub(crate) registry_log: crate::replica::registry_log::RegistryLog,
+    /// What this node has committed in one phase as its leader.
+    pub(crate) load: load::Load,
     /// The shard was split: others own its rows.
     pub(crate) is_cut: AtomicBool,
     /// Its halves, while they are made.
@@ -118,6 +123,8 @@ impl Default for Facts {
             garbage: garbage::Garbage::needing_scan(),
             long_chains: Default::default(),
             path_changes: AtomicU64::new(0),
+            registry_log: Default::default(),
+            load: Default::default(),
             is_cut: AtomicBool::new(false),
             copies: Copies::default(),
         }
@@ -256,7 +263,7 @@ impl Shard {
         if core.moved.is_none() && self.is_cut() {
             effects.leave(self, &mut core);
         }
-        if let Err(error) = self.flush(&mut core) {
+        if let Err(error) = self.flush_due(&mut core) {
             // It waits for the next command, or the next tick. The epoch may not end here: what is on its way behind this
             // command would be applied unknown to the next one.
             tracing::debug!(shard = self.id, %error, "decisions wait to be logged");
@@ -370,7 +377,7 @@ impl Shard {
     }
 
     /// Waits until a proposal of an epoch is applied.
-    pub(crate) async fn wait_applied(&self, epoch: Epoch, sequence: u64) -> Result<(), TxnError> {
+    pub(crate) async fn wait_applied(self: &Arc<Self>, epoch: Epoch, sequence: u64) -> Result<(), TxnError> {
         let lost = || TxnError::serialization("a commit this transaction has seen was lost with its leader");
         let receiver = {
             let mut core = self.core.lock();
@@ -382,6 +389,7 @@ impl Shard {
             };
             let (sender, receiver) = oneshot::channel();
             waiters.push(sender);
+            self.hasten(&mut core, sequence);
             receiver
         };
         self.group.hurry();
@@ -424,7 +432,7 @@ impl Shard {
     }
 
     /// Waits until nothing is on its way through the log.
-    pub(crate) async fn settle(&self) {
+    pub(crate) async fn settle(self: &Arc<Self>) {
         loop {
             let (epoch, sequence) = {
                 let core = self.core.lock();

@@ -7,10 +7,13 @@
 //! ```
 //!
 //! Nobody outside waits for a Finish, but everybody pays for an entry of the log: under load they cost none of their own.
+//! On a replicated shard the Finish of a commit waits for the next command even if nothing is in flight: for up to
+//! [`PATIENCE`], or until somebody needs its writes applied. Its locks are released by then (T4).
 //! What waits has its place in the order already (`next_sequence`), so it counts as proposed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use consensus::OnQueued;
 use smallvec::SmallVec;
@@ -23,12 +26,17 @@ use crate::locks::TxnId;
 use crate::replica::command::{Body, Command, Epoch, TransactionId};
 use crate::replica::from_consensus;
 
+/// How long a Finish waits for another command to go with.
+const PATIENCE: Duration = Duration::from_millis(20);
+
 /// What a shard proposes next, and what it has proposed.
 #[derive(Default)]
 pub(crate) struct Outbox {
     /// Newest proposal of the epoch.
     sequence: u64,
     waiting: Vec<Item>,
+    /// Whether what waits goes as soon as nothing is in flight.
+    is_due: bool,
     /// Who has seen the effects of what waits.
     waiters: Vec<oneshot::Sender<bool>>,
     in_flight: VecDeque<InFlight>,
@@ -171,10 +179,56 @@ impl Shard {
         core.check_leads()?;
         let sequence = core.outbox.next_sequence();
         core.outbox.waiting.push(Item { body, completes });
-        if core.outbox.in_flight.is_empty() {
-            self.flush(core)?;
-        }
+        self.make_due(core)?;
         Ok(sequence)
+    }
+
+    /// As [`Self::propose_later`], but it waits for another command even if nothing is in flight.
+    pub(super) fn piggyback(
+        self: &Arc<Self>,
+        core: &mut Core,
+        body: Body,
+        completes: TransactionId,
+    ) -> Result<u64, TxnError> {
+        core.check_leads()?;
+        let (sequence, completes) = (core.outbox.next_sequence(), Some(completes));
+        if core.outbox.waiting.is_empty() {
+            let shard = Arc::downgrade(self);
+            self.live.remote.later(|_| async move {
+                tokio::time::sleep(PATIENCE).await;
+                if let Some(shard) = shard.upgrade() {
+                    shard.hasten(&mut shard.core(), sequence);
+                }
+            });
+        }
+        core.outbox.waiting.push(Item { body, completes });
+        Ok(sequence)
+    }
+
+    /// A command is needed: if it still waits for company, it does so no longer.
+    pub(super) fn hasten(self: &Arc<Self>, core: &mut Core, sequence: u64) {
+        if sequence == core.outbox.next_sequence()
+            && let Err(error) = self.make_due(core)
+        {
+            // The next tick tries again.
+            tracing::debug!(shard = self.id, %error, "decisions wait to be logged");
+        }
+    }
+
+    fn make_due(self: &Arc<Self>, core: &mut Core) -> Result<(), TxnError> {
+        core.outbox.is_due = !core.outbox.waiting.is_empty();
+        match core.outbox.in_flight.is_empty() {
+            true => self.flush(core),
+            false => Ok(()),
+        }
+    }
+
+    /// Proposes what has waited only for the commands in flight.
+    pub(super) fn flush_due(self: &Arc<Self>, core: &mut Core) -> Result<(), TxnError> {
+        match core.outbox.is_due {
+            true => self.flush(core),
+            false => Ok(()),
+        }
     }
 
     /// Proposes what waits.
@@ -249,6 +303,7 @@ impl Shard {
             .try_propose_in(core.epoch.term, command, is_promised, on_queued)
             .map_err(from_consensus)?;
         outbox.sequence = sequence;
+        outbox.is_due = false;
         let completed = outbox.waiting.drain(..).filter_map(|item| item.completes).collect();
         let done = Done {
             completed,

@@ -145,6 +145,21 @@ impl Pending {
         self.transactions.contains_key(&transaction)
     }
 
+    /// The command that commits a transaction, once it is proposed.
+    pub(crate) fn sequence_of(&self, transaction: TransactionId) -> Option<u64> {
+        match self.transactions.get(&transaction)?.stage {
+            Stage::Proposed { sequence, .. } => Some(sequence),
+            Stage::Undated { .. } | Stage::Dated { .. } => None,
+        }
+    }
+
+    /// Whether anything waits until a transaction is applied: a reader, its locks (P3), or a change of a table.
+    pub(crate) fn is_awaited(&self, transaction: TransactionId) -> bool {
+        let entry = self.transactions.get(&transaction);
+        entry.is_none_or(|entry| entry.is_staged || !entry.waiters.is_empty())
+            || self.changes.iter().any(|(.., other)| *other == transaction)
+    }
+
     /// Whether part of a transaction's writes was staged: then its locks are held until it is applied (P3).
     pub(crate) fn is_staged(&self, transaction: TransactionId) -> bool {
         self.transactions.get(&transaction).is_some_and(|entry| entry.is_staged)

@@ -197,6 +197,9 @@ impl Shard {
                         self.check_plan(&core, table, planned)?;
                         break;
                     };
+                    if let Some(sequence) = core.pending.sequence_of(transaction) {
+                        self.hasten(&mut core, sequence);
+                    }
                     core.pending.wait_for(transaction)
                 }
             };

@@ -120,7 +120,7 @@ impl Shard {
 
 impl NodeInner {
     /// How a shard is divided: with all indexes that any client was told of.
-    async fn divide(self: &Arc<Self>, split: &Split) -> Result<Division, TxnError> {
+    pub(crate) async fn divide(self: &Arc<Self>, split: &Split) -> Result<Division, TxnError> {
         self.learn_registry().await?;
         let nobody = || TxnError::Limit("nobody tells which indexes there are".into());
         let place_indexes = self.place_indexes.get().ok_or_else(nobody)?;

@@ -269,12 +269,15 @@ impl Shard {
                 core.finishing.insert(attempt.txn, Laps::begin());
                 step.may_fold = core.pending.may_fold(id);
                 // If it cannot be proposed now it waits in the outbox, and is proposed with whatever comes next.
-                let sequence = self
-                    .propose_later(core, Body::Step(step), Some(id))
-                    .unwrap_or_else(|error| {
-                        tracing::warn!(shard = self.id, txn = id, %error, "a decision waits to be logged");
-                        core.outbox.next_sequence()
-                    });
+                let may_wait = decision != Decision::Abort && !self.group.is_alone() && !core.pending.is_awaited(id);
+                let proposed = match may_wait {
+                    true => self.piggyback(core, Body::Step(step), id),
+                    false => self.propose_later(core, Body::Step(step), Some(id)),
+                };
+                let sequence = proposed.unwrap_or_else(|error| {
+                    tracing::warn!(shard = self.id, txn = id, %error, "a decision waits to be logged");
+                    core.outbox.next_sequence()
+                });
                 self.hand_over_step(core, id, decision, sequence, effects);
             }
             Logged::ForgetByNumber(_) | Logged::Forget(_) => {

@@ -26,9 +26,11 @@ use crate::relational::operators::hash_join::HashJoinPlan;
 use crate::relational::operators::hashed_scan::HashedScanPlan;
 use crate::relational::operators::nested_loop::NestedLoopPlan;
 use crate::relational::operators::project::ProjectPlan;
+use crate::relational::operators::project_set::ProjectSetPlan;
 use crate::relational::operators::scan::ScanPlan;
 use crate::relational::operators::sort::SortPlan;
 use crate::relational::operators::spool::SpoolPlan;
+use crate::relational::operators::system_scan::SystemScanPlan;
 use crate::relational::operators::values::ValuesPlan;
 use crate::relational::operators::with_values::WithValuesPlan;
 use crate::relational::plan::Plan;
@@ -277,6 +279,7 @@ fn kind_of(rel: &Rel, plan: &dyn Plan, deparser: Deparser<'_>) -> Option<Descrip
             }
         }
         Rel::ProjectSet { .. } => plain("ProjectSet"),
+        Rel::Join { .. } if plan.as_any().is::<ProjectSetPlan>() => plain("ProjectSet"),
         Rel::Join { kind, on, .. } => join_kind(*kind, on.as_ref(), plan, deparser),
         Rel::Aggregate { groups, sets, .. } => {
             let key = |position: &usize| deparser.text(&groups[*position].1);
@@ -407,6 +410,7 @@ fn scan_kind(scan: &Scan, conjuncts: &[Expr], plan: &dyn Plan, deparser: Deparse
     let mut names: Vec<String> = indexes.map(|index| index.name.clone()).collect();
     let kind = match access {
         Access::Index(access) => Kind::IndexScan {
+            is_index_only: scanned.is_some_and(|plan| plan.covering.is_some()),
             target,
             index: names.pop().unwrap_or_default(),
             backward: access.reverse,
@@ -504,6 +508,9 @@ fn measure_of(plan: &dyn Plan) -> Arc<Measure> {
         return adaptive.measure.clone().unwrap_or_default();
     }
     if let Some(scan) = any.downcast_ref::<ScanPlan>() {
+        return scan.measure.clone().unwrap_or_default();
+    }
+    if let Some(scan) = any.downcast_ref::<SystemScanPlan>() {
         return scan.measure.clone().unwrap_or_default();
     }
     if let Some(sort) = any.downcast_ref::<SortPlan>() {

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::ordered::Order;
+use super::system::{filtered_system_scan, system_condition};
 use super::{Builder, Built, Needed, internal};
 use crate::bound::visit::for_each_input;
-use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, Rel};
+use crate::bound::{ColumnId, Comparison, Expr, ExprKind, FunctionCall, JoinKind, Rel};
 use crate::eval::compile::{is_plain_equality, plain_comparison};
 use crate::eval::{Layout, OuterScope};
 use crate::optimizer::estimate::filtered_scan;
@@ -42,6 +43,15 @@ impl Builder<'_> {
         let (kind, on) = (*kind, on.as_ref());
         let mut below = needed.clone();
         on.iter().for_each(|on| below.extend(on.columns()));
+        // Unnesting a value of each row needs no operator to be opened for each.
+        if let (JoinKind::Inner | JoinKind::Cross, Rel::FunctionScan { calls, ordinality }, None) = (kind, &**right, on)
+            && *lateral
+            && calls.iter().all(|(call, _)| is_plain_call(call))
+        {
+            below.extend(calls.iter().flat_map(|(call, _)| &call.args).flat_map(Expr::columns));
+            let left = self.left_side(left, order, &below, scope)?;
+            return self.function_scan(left, calls, ordinality.as_ref(), scope);
+        }
         if *lateral {
             return self.dependent_join(kind, (left, order), right, on, below, scope);
         }
@@ -125,6 +135,7 @@ impl Builder<'_> {
     ) -> SqlResult<Option<(Arc<dyn Plan>, Vec<usize>)>> {
         let Some(filtered) = self
             .looked_up(right, pairs)
+            .or_else(|| looked_up_in_catalog(right, pairs))
             .filter(|_| !matches!(kind, JoinKind::Right | JoinKind::Full))
         else {
             return Ok(None);
@@ -135,7 +146,7 @@ impl Builder<'_> {
             self.note_lookup_value(key_column(number), &pair.left);
         }
         // What stands above the scan depends on an outer row, like a correlated subquery.
-        let depth = usize::from(filtered_scan(right).is_none());
+        let depth = usize::from(filtered_scan(right).or(filtered_system_scan(right)).is_none());
         self.depth += depth;
         let plan = self.build_exactly(&filtered, layout.columns(), &mut inner);
         self.depth -= depth;
@@ -162,23 +173,7 @@ impl Builder<'_> {
         if pairs.is_empty() || !can_look_up(right) {
             return None;
         }
-        let typed = |kind, ty| Expr {
-            kind,
-            ty,
-            position: None,
-        };
-        let has_key = |(number, pair): (usize, &Pair)| {
-            let key = typed(ExprKind::Column(key_column(number)), pair.left.ty);
-            let args = vec![pair.right.clone(), key];
-            typed(
-                ExprKind::Call {
-                    function: pair.function,
-                    args,
-                },
-                Type::BOOL,
-            )
-        };
-        let mut conjuncts: Vec<Expr> = pairs.iter().enumerate().map(has_key).collect();
+        let mut conjuncts = key_conditions(pairs);
         let filtered = match filtered_scan(right) {
             Some((scan, own)) => {
                 conjuncts.extend_from_slice(own);
@@ -268,6 +263,46 @@ impl Builder<'_> {
             layout,
         }))
     }
+}
+
+/// Whether a call is so cheap that its rows are not worth remembering for equal arguments.
+fn is_plain_call(call: &FunctionCall) -> bool {
+    !call.function.is_routine() && !call.args.iter().any(Expr::has_subquery)
+}
+
+/// As [`Builder::looked_up`], for a system relation.
+fn looked_up_in_catalog(right: &Rel, pairs: &[Pair]) -> Option<Rel> {
+    let (scan, own) = filtered_system_scan(right)?;
+    let mut conjuncts = key_conditions(pairs);
+    if system_condition(scan, &conjuncts).is_none() || own.iter().any(|own| own.has_subquery() || own.is_volatile()) {
+        return None;
+    }
+    conjuncts.extend_from_slice(own);
+    Some(Rel::Filter {
+        input: Box::new(Rel::SystemScan(scan.clone())),
+        predicate: conjunction(conjuncts)?,
+    })
+}
+
+/// That the right side of each pair has the value of its [key column](key_column).
+fn key_conditions(pairs: &[Pair]) -> Vec<Expr> {
+    let typed = |kind, ty| Expr {
+        kind,
+        ty,
+        position: None,
+    };
+    let has_key = |(number, pair): (usize, &Pair)| {
+        let key = typed(ExprKind::Column(key_column(number)), pair.left.ty);
+        let args = vec![pair.right.clone(), key];
+        typed(
+            ExprKind::Call {
+                function: pair.function,
+                args,
+            },
+            Type::BOOL,
+        )
+    };
+    pairs.iter().enumerate().map(has_key).collect()
 }
 
 /// The column that has the value of a left key in a look-up. Its id is from the end of the range: no statement has so many.

@@ -15,6 +15,7 @@ mod nullable;
 mod ordered;
 mod scan;
 mod sort;
+pub(crate) mod system;
 mod window;
 
 use std::sync::Arc;
@@ -146,7 +147,7 @@ impl<'a> Builder<'a> {
                 Ok(self.kept(plan, scope, uses))
             }
             Rel::Values { rows, columns } => self.values(rows, columns, scope),
-            Rel::FunctionScan { calls, ordinality } => self.function_scan(calls, ordinality.as_ref(), scope),
+            Rel::FunctionScan { calls, ordinality } => self.function_scan(one_row(), calls, ordinality.as_ref(), scope),
             Rel::Filter { input, predicate } => self.filter(input, predicate, needed, scope),
             Rel::Project { input, columns } => self.project(input, columns, needed, scope),
             Rel::ProjectSet { input, calls } => self.project_set(input, calls, needed, scope),
@@ -243,15 +244,16 @@ impl<'a> Builder<'a> {
         Ok(Arc::new(ValuesPlan { rows, subplans, layout }))
     }
 
+    /// Functions in FROM, beside each row of `input`.
     fn function_scan(
         &mut self,
+        input: Arc<dyn Plan>,
         calls: &[(FunctionCall, Vec<OutputColumn>)],
         ordinality: Option<&OutputColumn>,
         scope: &mut OuterScope,
     ) -> Built {
-        let mut layout = Layout::default();
-        let input = Layout::default();
-        let mut expressions = self.expressions(&input, scope);
+        let mut layout = input.layout().clone();
+        let mut expressions = self.expressions(input.layout(), scope);
         let mut compiled = Vec::with_capacity(calls.len());
         for (call, columns) in calls {
             compiled.push(SetCall::new(
@@ -269,7 +271,7 @@ impl<'a> Builder<'a> {
         }
         let subplans = expressions.finish();
         Ok(Arc::new(ProjectSetPlan {
-            input: one_row(),
+            input,
             calls: compiled,
             subplans,
             ordinality: ordinality.is_some(),

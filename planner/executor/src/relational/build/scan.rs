@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use storage::Datum;
 
+use super::index_use::value_program;
 use super::join::equality;
+use super::system::system_condition;
 use super::{Builder, Built, Needed};
 use crate::bound::{Expr, Rel, Scan};
 use crate::catalog::Relation;
 use crate::eval::{Layout, OuterScope, Program};
 use crate::relational::access::Access;
+use crate::relational::covering::Covering;
 use crate::relational::evaluator::next_plan_number;
 use crate::relational::operators::hashed_scan::HashedScanPlan;
 use crate::relational::operators::scan::ScanPlan;
-use crate::relational::operators::system_scan::SystemScanPlan;
+use crate::relational::operators::system_scan::{SystemAccess, SystemScanPlan};
 use crate::relational::plan::Plan;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -105,7 +108,14 @@ impl Builder<'_> {
         let filter = expressions.programs(conjuncts)?;
         let subplans = expressions.finish();
         let wanted = subplans.is_empty().then(|| wanted(missing.len(), &slots, &filter));
+        let covering = match (&access, &wanted) {
+            (Access::Index(access), Some(wanted)) if scan.row_key.is_none() => {
+                Covering::of(&scan.table, access.index, wanted)
+            }
+            _ => None,
+        };
         Ok(Arc::new(ScanPlan {
+            covering,
             table: scan.table.clone(),
             alias: scan.alias.clone(),
             layout: output,
@@ -133,7 +143,11 @@ impl Builder<'_> {
         let mut expressions = self.expressions(&layout, scope);
         let filter = expressions.programs(conjuncts)?;
         let subplans = expressions.finish();
+        let access = system_condition(scan, conjuncts)
+            .map(|(test, key, value)| value_program(value, scope).map(|value| SystemAccess { key, test, value }));
         Ok(Arc::new(SystemScanPlan {
+            access: access.transpose()?,
+            measure: self.measure(),
             relation: scan.table.clone(),
             alias: scan.alias.clone(),
             layout: output,
@@ -173,7 +187,8 @@ impl Builder<'_> {
             }
         }
         let access = self.choose_access(scan, conjuncts, &mut OuterScope::default())?;
-        if pairs.is_empty() || access.conditions().iter().any(|number| !is_local(&conjuncts[*number])) {
+        let is_keyed = system_condition(scan, conjuncts).is_some_and(|(.., value)| !value.columns().is_empty());
+        if pairs.is_empty() || is_keyed || access.conditions().iter().any(|number| !is_local(&conjuncts[*number])) {
             return Ok(None);
         }
         let mut needed = needed.clone();

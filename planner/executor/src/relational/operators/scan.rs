@@ -21,6 +21,7 @@ use crate::relational::access::{Access, Target};
 use crate::relational::adaptive::{COLUMNAR_ROWS_MIN, take_begun};
 use crate::relational::batch::{BATCH_BYTES, Batch};
 use crate::relational::conditions::ScanConditions;
+use crate::relational::covering::Covering;
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::operators::lock_rows::lock_timeout;
 use crate::relational::plan::{Operator, Plan};
@@ -47,6 +48,8 @@ pub struct ScanPlan {
     pub missing: Vec<Datum>,
     /// Which rows are read.
     pub access: Access,
+    /// How rows are made of the index's entries, if those have all that is wanted.
+    pub covering: Option<Covering>,
     /// Conditions over the extended stored row, in order.
     pub filter: Vec<Program>,
     /// Subqueries of the conditions.
@@ -126,6 +129,8 @@ struct Entries {
     global: bool,
     stream: EntryStream,
     rest: std::vec::IntoIter<KeyRange>,
+    /// Whether they are used in place of their rows.
+    is_covering: bool,
     /// Whether it was looked at how many there are.
     is_counted: bool,
     /// Entries read while they were counted.
@@ -235,6 +240,14 @@ impl ScanOperator {
                 let next: Vec<Key> = keys.take(rows_max.min(KEYS_PER_FETCH)).collect();
                 (!next.is_empty()).then_some(next)
             }
+            State::Entries(entries) if entries.is_covering => {
+                let covering = self.plan.covering.as_ref().expect("the state was made from it");
+                let row = |(value, key): (Key, Key)| covering.row(&value, &key).map(|row| (key, row));
+                match entries.next_entries(&*source, &self.plan).await? {
+                    Some(found) => return found.into_iter().map(row).collect::<SqlResult<_>>().map(Some),
+                    None => None,
+                }
+            }
             State::Entries(entries) => entries.next(&*source, &self.plan).await?,
             State::Replaced(key, row) => {
                 let row = (key.clone(), std::mem::take(row));
@@ -327,14 +340,16 @@ impl ScanOperator {
             Target::IndexRanges { index, global, ranges } => {
                 let mut rest = ranges.into_iter();
                 let reverse = plan.access.is_reverse();
+                let is_covering = plan.covering.is_some() && !is_locked;
                 match rest.next() {
                     Some(range) => State::Entries(Entries {
+                        is_covering,
                         index,
                         global,
                         stream: runtime.source.scan_index(plan.table.id, index, global, range, reverse),
                         rest,
                         // Under locks only the rows that the index names are locked, and so only those may be read.
-                        is_counted: is_locked || plan.access.is_ordered(),
+                        is_counted: is_locked || is_covering || plan.access.is_ordered(),
                         early: VecDeque::new(),
                     }),
                     None => State::Done,
@@ -450,9 +465,15 @@ impl Entries {
         if let Some(keys) = self.early.pop_front() {
             return Ok(Some(keys));
         }
+        let entries = self.next_entries(source, plan).await?;
+        Ok(entries.map(|entries| entries.into_iter().map(|(_, key)| key).collect()))
+    }
+
+    /// The next values, each with the key of its row.
+    async fn next_entries(&mut self, source: &dyn RowSource, plan: &ScanPlan) -> SqlResult<Option<Vec<(Key, Key)>>> {
         loop {
             if let Some(entries) = self.stream.next().await.transpose()? {
-                return Ok(Some(entries.into_iter().map(|(_, key)| key).collect()));
+                return Ok(Some(entries));
             }
             let Some(range) = self.rest.next() else { return Ok(None) };
             let reverse = plan.access.is_reverse();
