@@ -36,6 +36,8 @@ pub enum Script {
     Builtin(&'static str),
     /// Text of a script.
     Text(String),
+    /// Texts of several, each with its weight.
+    Mix(Vec<(u32, String)>),
 }
 
 /// What a run showed.
@@ -75,16 +77,20 @@ pub fn run(server: &Server, load: &Load) -> Result<Run> {
             arguments.extend(["-t", &amount]);
         }
     }
-    let file;
-    let path;
-    match &load.script {
-        Script::Builtin(name) => arguments.extend(["-b", name]),
-        Script::Text(text) => {
-            file = script_file(text)?;
-            path = file.path().to_string_lossy().into_owned();
-            arguments.extend(["-f", &path]);
+    let texts = match &load.script {
+        Script::Builtin(name) => {
+            arguments.extend(["-b", name]);
+            Vec::new()
         }
+        Script::Text(text) => vec![(1, text.clone())],
+        Script::Mix(texts) => texts.clone(),
+    };
+    let mut files = Vec::new();
+    for (weight, text) in texts {
+        let file = script_file(&text)?;
+        files.push((format!("{}@{weight}", file.path().display()), file));
     }
+    arguments.extend(files.iter().flat_map(|(weighted, _)| ["-f", weighted]));
     let output = pgbench(server, &arguments)?;
     let rate = number_after(&output, "tps = ").with_context(|| format!("pgbench printed no rate: {output}"))?;
     let transactions = number_after(&output, "transactions actually processed: ").unwrap_or(0.0) as u64;

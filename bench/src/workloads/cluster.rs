@@ -79,7 +79,14 @@ fn each_load(
 }
 
 /// As [`Pair::compare`], with the messages between nodes.
-fn compare(plan: &Plan, pair: &Pair, load: &Load, name: &str, least: Option<f64>, report: &mut Report) -> Result<()> {
+pub(super) fn compare(
+    plan: &Plan,
+    pair: &Pair,
+    load: &Load,
+    name: &str,
+    least: Option<f64>,
+    report: &mut Report,
+) -> Result<()> {
     let (mut rates, mut costs) = (Vec::new(), Vec::new());
     let (mut messages, mut transactions, mut cpu) = (0.0, 0.0, 0.0);
     for _ in 0..plan.rounds {

@@ -4,6 +4,7 @@ mod backup;
 mod cluster;
 mod documents;
 mod locks;
+mod orders;
 mod pgbench_tables;
 mod queue;
 mod scan;
@@ -173,7 +174,7 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 13] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 15] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
@@ -182,9 +183,11 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
         ("tpch", tpch::run),
         ("queue", queue::run),
         ("sysbench", sysbench::run),
+        ("tpcc", orders::run),
         ("locks", locks::run),
         ("cluster", cluster::run),
         ("sharded", cluster::run_sharded),
+        ("warehouses on three nodes", orders::run_replicated),
         ("costs", cluster::run_costs),
         ("backup", backup::run),
     ];
