@@ -34,6 +34,12 @@ pub(super) fn start(data: &Path, binary: &Path, shim: Option<&Shim>) -> Result<S
     Ok(server(process, ports))
 }
 
+pub(super) fn start_within(data: &Path, binary: &Path, mebibytes: u64) -> Result<Server> {
+    let budget = format!("{mebibytes}MiB");
+    let (process, ports) = run(&data.join("cambium"), binary, &["--memory", &budget], None)?;
+    Ok(server(process, ports))
+}
+
 pub(super) fn start_replicated(data: &Path, binary: &Path, shards: usize) -> Result<Server> {
     let first = format!("127.0.0.1:{}", free_port()?);
     let founding = ["--node", &first, "--shards", &shards.to_string()];

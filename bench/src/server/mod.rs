@@ -65,6 +65,14 @@ impl Server {
         }
     }
 
+    /// Starts Cambium with a memory budget.
+    ///
+    /// # Errors
+    /// If it does not become ready.
+    pub fn start_within(data: &Path, binary: &Path, mebibytes: u64) -> Result<Server> {
+        cambium::start_within(data, binary, mebibytes)
+    }
+
     /// Starts PostgreSQL with two replicas: a commit is answered when a second one has it on disk.
     ///
     /// # Errors
@@ -109,6 +117,22 @@ impl Server {
     /// Seconds of CPU the processes have used.
     pub fn cpu_seconds(&self) -> f64 {
         self.family().map(cpu_of).sum()
+    }
+
+    /// The most memory that the first process has held, in MiB.
+    ///
+    /// # Errors
+    /// If it has ended.
+    pub fn peak_mebibytes(&self) -> Result<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.processes[0].id()))?;
+        let peak = |line: &str| {
+            line.strip_prefix("VmHWM:")?
+                .split_whitespace()
+                .next()?
+                .parse::<u64>()
+                .ok()
+        };
+        Ok(status.lines().find_map(peak).context("the server has ended")? >> 10)
     }
 
     /// The sum of one of Cambium's counters over all nodes.

@@ -51,6 +51,29 @@ pub fn run_sharded(plan: &Plan, report: &mut Report) -> Result<()> {
     })
 }
 
+/// TPC-B-like on eight shards over the same on one, each through the leader of its first shard.
+///
+/// # Errors
+/// What a server or pgbench reports.
+pub fn run_scale_out(plan: &Plan, report: &mut Report) -> Result<()> {
+    let directories = [super::directory(plan)?, super::directory(plan)?];
+    let one = Server::start_cluster(directories[0].path(), &plan.binary, 1)?;
+    let eight = Server::start_cluster(directories[1].path(), &plan.binary, SHARDS_MAX)?;
+    [&one, &eight]
+        .into_iter()
+        .try_for_each(|cluster| pgbench::initialise(cluster, 10))?;
+    let load = plan.load(16, "simple", Script::Builtin("tpcb-like"));
+    let ratio = |_| Ok(measure(&eight, &load)?.rate / measure(&one, &load)?.rate);
+    let mut ratios = (0..plan.rounds).map(ratio).collect::<Result<Vec<f64>>>()?;
+    ratios.sort_by(f64::total_cmp);
+    report.single(
+        "TPC-B-like, scale 10: eight shards over one",
+        "",
+        ratios[ratios.len() / 2],
+    );
+    Ok(())
+}
+
 /// Makes the tables of one load after the other, and has it run: with its name, and the ratio that is asked for.
 fn each_load(
     plan: &Plan,

@@ -11,6 +11,7 @@ mod scan;
 mod shop;
 mod summary;
 mod sysbench;
+mod tenfold;
 mod tpch;
 
 use std::path::PathBuf;
@@ -174,13 +175,14 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 15] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 17] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
         ("scan", scan::run),
         ("shop", shop::run),
         ("tpch", tpch::run),
+        ("tenfold", tenfold::run),
         ("queue", queue::run),
         ("sysbench", sysbench::run),
         ("tpcc", orders::run),
@@ -188,6 +190,7 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
         ("cluster", cluster::run),
         ("sharded", cluster::run_sharded),
         ("warehouses on three nodes", orders::run_replicated),
+        ("scale-out", cluster::run_scale_out),
         ("costs", cluster::run_costs),
         ("backup", backup::run),
     ];

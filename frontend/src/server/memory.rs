@@ -7,6 +7,12 @@ use storage::memory::{self, TOTAL_BYTES_MIN};
 
 /// The budget where the machine does not say how much memory it has.
 const FALLBACK_BYTES: usize = 4 << 30;
+/// Budgets below this are small.
+const SMALL_BYTES: usize = 4 << 30;
+
+unsafe extern "C" {
+    fn mi_option_set(option: c_int, value: c_long);
+}
 
 /// Parses a size such as `2GiB` or `1.5GB`. As in PostgreSQL's settings, all units are powers of 1,024.
 ///
@@ -45,6 +51,25 @@ pub fn configure(given: Option<usize>) {
     let machine = physical_memory().map_or(FALLBACK_BYTES, |bytes| bytes / 4 * 3);
     let total = given.unwrap_or_else(|| cap.map_or(machine, |cap| cap.min(machine)));
     memory::set_total(total.max(TOTAL_BYTES_MIN));
+    if total < SMALL_BYTES {
+        release_memory_early();
+    }
+}
+
+/// Makes both allocators return free memory to the system soon, at the price of more page faults. By default each keeps hundreds
+/// of megabytes after a load, which the headroom of a small budget does not cover.
+fn release_memory_early() {
+    /// `mi_option_purge_delay` of mimalloc.h, in milliseconds.
+    const PURGE_DELAY: c_int = 15;
+    // SAFETY: it stores a word in a table whose bounds it checks; a thread that reads it meanwhile may use either value.
+    unsafe { mi_option_set(PURGE_DELAY, 20) };
+    // RocksDB allocates from the C library.
+    #[cfg(target_env = "gnu")]
+    // SAFETY: mallopt takes the allocator's lock.
+    unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, 1);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
+    }
 }
 
 /// Keeps the allocator's reservations within a resource limit. To be called before anything is allocated.
@@ -54,9 +79,6 @@ pub fn configure(given: Option<usize>) {
 pub fn fit_allocator() {
     /// `mi_option_arena_reserve` of mimalloc.h, in KiB. The crate has no binding for it.
     const ARENA_RESERVE: c_int = 23;
-    unsafe extern "C" {
-        fn mi_option_set(option: c_int, value: c_long);
-    }
     if let Some(kibibytes) = resource_limit().and_then(|limit| c_long::try_from((limit / 2) >> 10).ok()) {
         // SAFETY: it stores a number in a table whose bounds it checks, and no other thread runs yet.
         unsafe { mi_option_set(ARENA_RESERVE, kibibytes) };

@@ -7,7 +7,8 @@ use rocksdb::{Options, SstFileWriter};
 
 use super::{Engine, EngineError, Family, options};
 
-/// Bytes of keys and values in all unfinished files together. Their indexes and filters are built in memory.
+/// Bytes of keys and values in all unfinished files together, if the block cache is as large. Their indexes and filters are built
+/// in memory.
 const OPEN_BYTES_MAX: u64 = 1 << 30;
 const FILE_BYTES_MIN: u64 = 4 << 20;
 const FILE_BYTES_MAX: u64 = 128 << 20;
@@ -46,7 +47,7 @@ impl Engine {
         fill: impl FnOnce(&mut Loader<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
         let options = options::shard_family(&self.options, &self.resources);
-        let share = OPEN_BYTES_MAX / families.len().max(1) as u64;
+        let share = OPEN_BYTES_MAX.min(self.options.block_cache_bytes as u64) / families.len().max(1) as u64;
         let mut loader = Loader {
             engine: self,
             options: &options,

@@ -1,6 +1,9 @@
 //! How RocksDB is configured, each choice with its reason.
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, LogLevel, Options, WriteBufferManager};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, LogLevel, Options,
+    WriteBufferManager,
+};
 
 const MIB: usize = 1 << 20;
 
@@ -101,10 +104,19 @@ fn table(resources: &Resources, block_size: usize) -> BlockBasedOptions {
     table
 }
 
+/// The whole index or filter of a large file would not fit a shard of a small cache, and be read again for each look-up.
+fn partition_index(table: &mut BlockBasedOptions) {
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    table.set_partition_filters(true);
+    table.set_metadata_block_size(8 << 10);
+    table.set_pin_top_level_index_and_filter(true);
+}
+
 /// A shard's state machine: point reads and ordered scans of versioned keys.
 pub(crate) fn shard_family(engine: &EngineOptions, resources: &Resources) -> Options {
     let mut options = Options::default();
     let mut table = table(resources, 8 << 10);
+    partition_index(&mut table);
     // Answers "not there" for transaction records, prepared states and the newest version of keys.
     table.set_bloom_filter(10.0, false);
     table.set_optimize_filters_for_memory(true);
@@ -154,7 +166,9 @@ pub(crate) fn local_family(resources: &Resources) -> Options {
 
 /// Files written for another node: compressed, as they cross the network.
 pub(crate) fn exported_file() -> Options {
-    let mut options = Options::default();
+    let (mut options, mut table) = (Options::default(), BlockBasedOptions::default());
+    partition_index(&mut table);
+    options.set_block_based_table_factory(&table);
     options.set_compression_type(DBCompressionType::Lz4);
     options
 }

@@ -15,6 +15,8 @@ pub enum SystemKey {
     Oid,
     /// By the OID of its row type, or of the array of that.
     TypeOid,
+    /// By its OID, if that is not the OID of another kind of object.
+    ObjectOid,
     /// By its name.
     Name,
 }
@@ -48,11 +50,10 @@ impl SystemKey {
             | ("pg_constraint", "conrelid")
             | ("pg_sequence", "seqrelid")
             | ("pg_inherits", "inhrelid")
-            | ("pg_partitioned_table", "partrelid")
-            | ("pg_description", "objoid")
-            | ("pg_stat_user_tables" | "pg_stat_user_indexes", "relid") => SystemKey::Oid,
+            | ("pg_partitioned_table", "partrelid") => SystemKey::Oid,
+            ("pg_description", "objoid") => SystemKey::ObjectOid,
             ("pg_type", "oid") => SystemKey::TypeOid,
-            ("pg_class" | "pg_stat_user_tables" | "pg_stat_user_indexes", "relname")
+            ("pg_class", "relname")
             | ("pg_tables" | "pg_indexes" | "pg_stats", "tablename")
             | ("pg_indexes", "indexname")
             | ("pg_views", "viewname")
@@ -64,12 +65,18 @@ impl SystemKey {
 }
 
 impl SystemLookup {
-    /// The OIDs of the relations, ascending; among them those that no relation has. `None` if a value is of an unexpected type.
+    /// The OIDs of the relations, ascending; among them those that no relation has. `None` if all are needed.
     pub fn oids(&self, catalog: &Catalog) -> Option<Vec<u32>> {
         let mut oids = Vec::new();
         for value in self.values.iter().filter(|value| !value.is_null()) {
             match (self.key, value) {
-                (SystemKey::Oid, Datum::Oid(id)) => oids.push(*catalog.index_tables.get(id).unwrap_or(id)),
+                (SystemKey::Oid | SystemKey::ObjectOid, Datum::Oid(id)) => {
+                    let id = catalog.index_tables.get(id).unwrap_or(id);
+                    if self.key == SystemKey::ObjectOid && !catalog.relations.contains_key(id) {
+                        return None;
+                    }
+                    oids.push(*id);
+                }
                 (SystemKey::TypeOid, Datum::Oid(id)) => oids.extend([*id].into_iter().chain(types::element_of(*id))),
                 (SystemKey::Name, Datum::Text(name)) => {
                     let mut key = (0, name.to_string());

@@ -13,9 +13,9 @@ use crate::Type;
 use crate::catalog::statistics::PathStatistics;
 
 /// Most documents that are sampled of a table, in all its jsonb columns.
-const DOCUMENTS_MAX: usize = 10_000;
+const DOCUMENTS_MAX: usize = 5000;
 /// Most members that are looked at in a document.
-const MEMBERS_MAX: usize = 128;
+const MEMBERS_MAX: usize = 64;
 /// Most steps of a path.
 const STEPS_MAX: usize = 4;
 /// Most paths that are told apart in a column.

@@ -24,11 +24,6 @@ const LOOK_UPS: &[(&str, &str, &str)] = &[
     ("pg_type", "oid", "'t7[]'::regtype"),
     ("pg_type", "oid", "'mood[]'::regtype"),
     ("pg_description", "objoid", "'t7'::regclass"),
-    (
-        "pg_description",
-        "objoid",
-        "(SELECT oid FROM pg_constraint WHERE conrelid = 't7'::regclass)",
-    ),
     ("pg_tables", "tablename", "'t7'"),
     ("pg_indexes", "indexname", "'t7_pkey'"),
     ("information_schema.columns", "table_name", "'t7'"),
@@ -57,8 +52,13 @@ async fn a_look_up_computes_few_rows() -> Result<()> {
             "{query}"
         );
         let plan = explain(&client, &query).await?;
-        ensure!(value.contains("SELECT") || read_by(&plan) < 30.0, "{query}: {plan:#}");
+        ensure!(read_by(&plan) < 30.0, "{query}: {plan:#}");
     }
+    let constraint = rows(&client, "SELECT oid FROM pg_constraint WHERE conname = 't7_pkey'")
+        .await?
+        .concat();
+    let comment = format!("SELECT description FROM pg_description WHERE objoid = {constraint}");
+    assert_eq!(rows(&client, &comment).await?, ["b"]);
     for query in [
         "SELECT relname FROM pg_class WHERE relname ~ '^(t7)$'",
         "SELECT relname FROM pg_class WHERE relname IN ('t7', 't8')",

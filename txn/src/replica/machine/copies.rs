@@ -31,8 +31,6 @@ use crate::routing::division::{DATA, Division, IndexPlace};
 
 /// Bytes of keys and values of one file.
 const FILE_BYTES_MAX: u64 = 64 << 20;
-/// Keys noted at most; if more are written while a family is copied, it is copied anew.
-const KEYS_MAX: usize = 1 << 20;
 /// Copying so many keys holds up nobody.
 const FEW_KEYS: usize = 1000;
 /// Time between two looks at what was written.
@@ -48,6 +46,11 @@ const COMMON: [Record; 4] = [Record::Clear, Record::TableVersion, Record::SafePo
 const GO_ON: u8 = 0;
 const FINISH: u8 = 1;
 const STOP: u8 = 2;
+
+/// Keys noted at most; if more are written while a family is copied, it is copied anew. The result is the same (D1).
+pub(super) fn keys_max() -> usize {
+    (storage::memory::limits().total / 2048).min(1 << 20)
+}
 
 /// The halves of a shard, being made.
 #[derive(Default)]
@@ -65,7 +68,7 @@ struct Running {
 /// What the thread and apply tell each other.
 #[derive(Default)]
 struct Shared {
-    /// Keys, without timestamp, written since the copy began.
+    /// Keys, without timestamp, written since the copy began. More than [`keys_max`] stand for any keys.
     written: Mutex<HashSet<Bytes>>,
     is_ready: AtomicBool,
     order: AtomicU8,
@@ -123,7 +126,13 @@ impl Copies {
     /// These keys were written, and can be read.
     pub(super) fn note(&self, keys: Vec<Bytes>) {
         if let Some(running) = self.running.lock().as_ref() {
-            running.shared.written.lock().extend(keys);
+            let (mut written, keys_max) = (running.shared.written.lock(), keys_max());
+            for key in keys {
+                if written.len() > keys_max {
+                    break;
+                }
+                written.insert(key);
+            }
         }
     }
 
@@ -282,7 +291,7 @@ fn fill(
         // Before the keys are taken: all that apply has noted before it gave the order is among them.
         let order = shared.order.load(Ordering::Acquire);
         let written = std::mem::take(&mut *shared.written.lock());
-        if written.len() > KEYS_MAX {
+        if written.len() > keys_max() {
             return Ok(false);
         }
         for key in &written {

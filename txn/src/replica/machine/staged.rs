@@ -70,7 +70,8 @@ pub(crate) fn is_complete(family: &Family, staged: &Staged) -> Result<bool, TxnE
     Ok(true)
 }
 
-/// Writes the rows of all parts, and forgets the parts with `batch`. The keys written, if the shard is being copied.
+/// Writes the rows of all parts, and forgets the parts with `batch`. The keys written, if the shard is being copied:
+/// all, or enough to have it copied anew.
 pub(super) fn write(
     place: (&Arc<Engine>, &Family),
     facts: &Facts,
@@ -99,14 +100,19 @@ fn write_parts(
         written => written?,
     }
     let (is_copied, mut keys) = (facts.copies.is_on(), Vec::new());
-    if is_copied || staged.parts <= REMEMBERED_PARTS_MAX {
+    let (is_remembered, keys_max) = (staged.parts <= REMEMBERED_PARTS_MAX, super::copies::keys_max());
+    if is_copied || is_remembered {
         for_each_version(family, staged, |key, _| {
-            let key = Bytes::copy_from_slice(key);
-            keys.extend(is_copied.then(|| key.clone()));
-            facts.garbage.push(key, timestamp);
+            if is_copied && keys.len() <= keys_max {
+                keys.push(Bytes::copy_from_slice(key));
+            }
+            if is_remembered {
+                facts.garbage.push(Bytes::copy_from_slice(key), timestamp);
+            }
             Ok(())
         })?;
-    } else {
+    }
+    if !is_remembered {
         facts.garbage.scan_after(timestamp);
     }
     for part in 0..staged.parts {
