@@ -187,13 +187,17 @@ fn pack(versions: &[(u64, &[u8])]) -> Option<Bytes> {
 }
 
 fn versions_of(mut packed: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
-    std::iter::from_fn(move || {
-        let (timestamp, rest) = packed.split_first_chunk()?;
-        let (size, rest) = rest.split_first_chunk()?;
-        let version;
-        (version, packed) = rest.split_at(usize::from(u16::from_le_bytes(*size)));
-        Some((u64::from_le_bytes(*timestamp), version))
-    })
+    std::iter::from_fn(move || take_version(&mut packed))
+}
+
+// Inlined into an unrolled `collect`, its bounds checks keep LLVM's constraint elimination busy for many minutes.
+#[inline(never)]
+fn take_version<'a>(packed: &mut &'a [u8]) -> Option<(u64, &'a [u8])> {
+    let (timestamp, rest) = packed.split_first_chunk()?;
+    let (size, rest) = rest.split_first_chunk()?;
+    let version;
+    (version, *packed) = rest.split_at(usize::from(u16::from_le_bytes(*size)));
+    Some((u64::from_le_bytes(*timestamp), version))
 }
 
 fn unpack(packed: &Bytes) -> Result<Chain, StorageError> {
