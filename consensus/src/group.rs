@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -522,8 +523,9 @@ impl Group {
     /// unknown outcome.
     pub async fn shutdown(&self) {
         self.shared.close();
-        // It fails only if the core task panicked, which was reported there.
-        let _ = self.raft.shutdown().await;
+        // It fails only if the core task panicked, which was reported there. It panics if another call was cancelled while it
+        // joined that task, which had stopped serving by then.
+        let _ = AssertUnwindSafe(self.raft.shutdown()).catch_unwind().await;
         let tasks: Vec<_> = self.tasks.lock().drain(..).collect();
         for task in tasks {
             task.abort();

@@ -367,8 +367,11 @@ impl Groups {
                     Some(response) => response,
                     None => match (has_noted.await, append.as_mut().now_or_never()) {
                         (_, Some(response)) => response,
-                        (Ok(true), None) => return Ok(Response::Append(AppendEntriesResponse::Success)),
-                        (Ok(false) | Err(_), None) => append.await,
+                        // Not at a shutdown: `append` may be joining openraft's core task, and must not be dropped then.
+                        (Ok(true), None) if !group.shared.is_closing() => {
+                            return Ok(Response::Append(AppendEntriesResponse::Success));
+                        }
+                        (_, None) => append.await,
                     },
                 };
                 Ok(Response::Append(response.map_err(|error| stopped(&error))?))

@@ -1,11 +1,13 @@
 //! How RocksDB is configured, each choice with its reason.
 
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, LogLevel, Options,
-    WriteBufferManager,
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, LogLevel, LruCacheOptions,
+    Options, WriteBufferManager,
 };
 
 const MIB: usize = 1 << 20;
+/// A shard of the block cache holds the filters of several large files. One that did not fit would be read for each look-up.
+const CACHE_SHARD_BYTES_MIN: usize = 32 * MIB;
 
 /// Limits of an open data directory. All of them are in bytes.
 #[derive(Clone, Debug)]
@@ -50,8 +52,12 @@ pub(crate) struct Resources {
 
 impl Resources {
     pub(crate) fn new(options: &EngineOptions) -> Self {
+        let mut cache = LruCacheOptions::default();
+        cache.set_capacity(options.block_cache_bytes);
+        let shards = (options.block_cache_bytes / CACHE_SHARD_BYTES_MIN).clamp(1, 64);
+        cache.set_num_shard_bits(shards.ilog2() as i32);
         Self {
-            cache: Cache::new_lru_cache(options.block_cache_bytes),
+            cache: Cache::new_lru_cache_opts(&cache),
             // Not stalling: at the bound RocksDB flushes the oldest memtable. A stall would stop the log writer, and with
             // it every group, because one shard is bulk loaded.
             write_buffers: WriteBufferManager::new_write_buffer_manager(options.write_buffers_bytes, false),
@@ -104,10 +110,10 @@ fn table(resources: &Resources, block_size: usize) -> BlockBasedOptions {
     table
 }
 
-/// The whole index or filter of a large file would not fit a shard of a small cache, and be read again for each look-up.
+/// The whole index of a large file would crowd out a small cache. Filters stay whole: RocksDB passes over a damaged one, but does
+/// not open a file with a damaged partition.
 fn partition_index(table: &mut BlockBasedOptions) {
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
-    table.set_partition_filters(true);
     table.set_metadata_block_size(8 << 10);
     table.set_pin_top_level_index_and_filter(true);
 }

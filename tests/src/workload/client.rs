@@ -75,6 +75,7 @@ pub(super) async fn work(
     let mut dice = StdRng::seed_from_u64(clients.seed.wrapping_add(number as u64));
     let mut connected: Option<Client> = None;
     while !stop.load(Ordering::Relaxed) {
+        drop(endpoints.gate.read().await);
         let Some(client) = connected.take().filter(|client| !client.is_closed()) else {
             connected = connect(&endpoints, &history).await;
             if connected.is_none() {

@@ -23,6 +23,7 @@ const LOOKER: usize = usize::MAX - 1;
 pub(super) async fn work(endpoints: Arc<Endpoints>, history: Arc<History>, stop: Arc<AtomicBool>) {
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
+        drop(endpoints.gate.read().await);
         tokio::time::sleep(PAUSE).await;
         let Some(client) = connect(&endpoints, &history).await else {
             continue;

@@ -43,6 +43,9 @@ const PATHS: [&str; 3] = ["a", "b", "c"];
 /// Pairs of accounts that may only be emptied together.
 const PAIRS: i32 = 4;
 
+/// How long a cluster may take to settle before its clients pause.
+const SETTLING_UNDER_LOAD: Duration = Duration::from_secs(30);
+
 /// The database that every cluster has.
 const DATABASE: &str = "cambium";
 
@@ -50,6 +53,8 @@ const DATABASE: &str = "cambium";
 pub struct Endpoints {
     nodes: RwLock<Vec<(String, u16)>>,
     database: &'static str,
+    /// Clients begin nothing while it is locked for writing.
+    gate: tokio::sync::RwLock<()>,
 }
 
 impl Default for Endpoints {
@@ -57,6 +62,7 @@ impl Default for Endpoints {
         Endpoints {
             nodes: RwLock::default(),
             database: DATABASE,
+            gate: tokio::sync::RwLock::default(),
         }
     }
 }
@@ -198,6 +204,20 @@ impl Load {
             stop,
             workers,
         }
+    }
+
+    /// Waits until the cluster has settled. Leader balancing waits for as long as transactions take over two seconds, which they
+    /// may do for ever on a starved machine, so the clients pause if it takes long.
+    ///
+    /// # Errors
+    /// If it does not settle without them either.
+    pub async fn settle(&self, cluster: &Cluster) -> Result<()> {
+        if let Ok(settled) = tokio::time::timeout(SETTLING_UNDER_LOAD, cluster.settle()).await {
+            return settled;
+        }
+        println!("the clients pause until the cluster has settled");
+        let _closed = self.endpoints.gate.write().await;
+        cluster.settle().await
     }
 
     /// Lets them finish what they are at.

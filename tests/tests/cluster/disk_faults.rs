@@ -151,6 +151,10 @@ fn inflict(fault: Fault, data: &Path, copy: &Path, random: &mut StdRng) -> Resul
                 Fault::Flip => bytes[at] ^= 1 << random.random_range(0..8),
                 _ => bytes.truncate(at),
             }
+            // Another digit names another format, which a node cannot tell from the truth: see docs/damage.md.
+            if file.ends_with("VERSION") && bytes.get(at).is_some_and(u8::is_ascii_digit) {
+                bytes[at] ^= 0x80;
+            }
             std::fs::write(&path, bytes)?;
         }
         Fault::Remove => std::fs::remove_file(&path)?,

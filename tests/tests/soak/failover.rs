@@ -59,7 +59,7 @@ async fn kill_leaders(kills: u32, clients: Clients) -> Result<Duration> {
         samples.extend(gaps);
         cluster.restart(node).await?;
         load.endpoints.follow(&cluster, &[]);
-        cluster.settle().await?;
+        load.settle(&cluster).await?;
     }
     let history = load.stop().await?;
     let client = cluster.connect(cluster.running()[0]).await?;
