@@ -2,10 +2,11 @@
 
 use super::comparisons::column_of;
 use super::estimator::Estimator;
+use super::order::is_equality;
 use super::selectivity::conjuncts_of;
 use crate::bound::visit::{for_each_child, for_each_input};
 use crate::bound::{ColumnId, Expr, JoinKind, Rel, Scan};
-use crate::catalog::Relation;
+use crate::catalog::{Index, IndexSource, Relation};
 use crate::relational::build::system::{filtered_system_scan, system_condition};
 
 /// Rows of a table that was never analyzed. An analyzed one counts as large from this size on; a smaller one may have grown
@@ -127,7 +128,7 @@ impl Estimator<'_> {
         limit + skipped.unwrap_or(0.0)
     }
 
-    /// The cost of reading the tables of a relation, each by the best index that one condition can use.
+    /// The cost of reading the tables of a relation, each by the best index that its conditions can use.
     pub(crate) fn read_cost(&self, rel: &Rel) -> f64 {
         let Some((scan, conjuncts)) = filtered_scan(rel) else {
             let mut cost = 0.0;
@@ -144,7 +145,37 @@ impl Estimator<'_> {
             .iter()
             .filter_map(|conjunct| self.indexed_column(conjunct))
             .collect();
-        rows_of_table(&scan.table) * indexed.iter().map(through).fold(1.0, f64::min)
+        let by_prefix = (scan.table.indexes.iter())
+            .filter(|index| index.predicate.is_none() && index.keys.len() > 1)
+            .map(|index| self.prefix_share(scan, index, conjuncts) * FETCH_COST);
+        rows_of_table(&scan.table) * indexed.iter().map(through).chain(by_prefix).fold(1.0, f64::min)
+    }
+
+    /// The share of an index that is left by equalities on its first keys, and by any conditions on the next.
+    fn prefix_share(&self, scan: &Scan, index: &Index, conjuncts: &[Expr]) -> f64 {
+        let mut used: Vec<&Expr> = Vec::new();
+        for key in &index.keys {
+            let is_key = |position: u16| matches!(key.source, IndexSource::Column(column) if column == position);
+            let Some((column, _)) = scan.columns.iter().find(|(_, position)| is_key(*position)) else {
+                break;
+            };
+            let tests_key = |conjunct: &&Expr| {
+                let mut is_tested = false;
+                for_each_child(conjunct, &mut |operand| {
+                    is_tested |= column_of(operand) == Some(column.id)
+                });
+                is_tested && conjunct.columns().len() == 1
+            };
+            let start = used.len();
+            used.extend(conjuncts.iter().filter(tests_key));
+            if !used[start..].iter().any(|conjunct| is_equality(conjunct)) {
+                break;
+            }
+        }
+        match used.is_empty() {
+            true => 1.0,
+            false => self.selectivity(used.into_iter()),
+        }
     }
 
     /// Left rows up to which looking up their partners is cheaper than reading the right side of a join.

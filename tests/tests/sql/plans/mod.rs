@@ -1,6 +1,7 @@
 //! Query plans: how many rows they read, and that they never change an answer.
 
 mod catalogs;
+mod composite_keys;
 mod index_only;
 mod json_paths;
 mod random;
