@@ -174,7 +174,7 @@ impl Estimator<'_> {
         }
         match used.is_empty() {
             true => 1.0,
-            false => self.selectivity(used.into_iter()),
+            false => self.selectivity(used),
         }
     }
 
