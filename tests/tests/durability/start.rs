@@ -101,7 +101,8 @@ async fn a_stop_tells_sessions_and_keeps_what_was_committed() -> Result<()> {
         .batch_execute("CREATE TABLE kept (id int PRIMARY KEY); INSERT INTO kept VALUES (1)")
         .await?;
     let sleeper = server.connect().await?;
-    let sleeping = tokio::spawn(async move { sleeper.query("SELECT pg_sleep(600)", &[]).await.err() });
+    // In one round trip: an error that arrives between two would not be the query's.
+    let sleeping = tokio::spawn(async move { sleeper.batch_execute("SELECT pg_sleep(600)").await.err() });
     let busy = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(600)%' AND state = 'active'
                 AND pid <> pg_backend_pid()";
     while client.query_one(busy, &[]).await?.get::<_, i64>(0) == 0 {}
