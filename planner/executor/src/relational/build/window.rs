@@ -9,6 +9,7 @@ use crate::bound::{Expr, Frame, FrameBound, FrameUnits, OutputColumn, Rel, SortK
 use crate::eval::OuterScope;
 use crate::functions::{self, Body};
 use crate::relational::operators::frame::{BoundProgram, FrameProgram, RangeArithmetic};
+use crate::relational::operators::sort::KeyProgram;
 use crate::relational::operators::window::{Window, WindowKind, WindowPlan, WindowProgram};
 use crate::{SqlError, SqlResult};
 
@@ -42,19 +43,19 @@ impl Builder<'_> {
         let mut expressions = self.expressions(input.layout(), scope);
         let mut windows = Vec::with_capacity(specifications.len());
         for (specification, positions) in specifications {
-            let partition = specification
+            let mut keys = specification
                 .partition
                 .iter()
-                .map(|key| expressions.key(key))
+                .map(|key| expressions.key(key).map(KeyProgram::ascending))
                 .collect::<SqlResult<Vec<_>>>()?;
-            let order = expressions.sort_keys(&specification.order)?;
+            keys.extend(expressions.sort_keys(&specification.order)?);
             let mut programs = Vec::with_capacity(positions.len());
             for position in positions {
                 programs.push((width + position, expressions.window_call(&calls[position].1)?));
             }
             windows.push(Window {
-                partition,
-                order,
+                keys,
+                partition_count: specification.partition.len(),
                 calls: programs,
             });
         }

@@ -1,22 +1,24 @@
 //! Window functions: rows are sorted by partition and order, then each call is computed partition by partition.
+//!
+//! The sort spills. One partition at a time is held in memory.
 
-use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use storage::Datum;
+use storage::{Datum, Row};
 
-use crate::eval::order::{compare, integer};
+use crate::eval::order::integer;
 use crate::eval::{Layout, Program};
 use crate::relational::accumulate::{AggregateProgram, GroupState};
-use crate::relational::batch::Batch;
+use crate::relational::batch::{BATCH_ROWS, Batch};
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::memory::Reservation;
 use crate::relational::operators::frame::{FrameProgram, FrameRows, Partition, ResolvedFrame};
 use crate::relational::operators::sort::{KeyProgram, compare_keys};
-use crate::relational::plan::{Operator, Plan, collect};
+use crate::relational::plan::{Operator, Plan};
 use crate::relational::runtime::{Frame, Runtime};
+use crate::relational::spill::{Sorted, Sorter};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Compiled window functions.
@@ -35,12 +37,22 @@ pub struct WindowPlan {
 /// Calls over one window.
 #[derive(Debug)]
 pub struct Window {
-    /// PARTITION BY
-    pub partition: Vec<Program>,
-    /// ORDER BY
-    pub order: Vec<KeyProgram>,
+    /// The keys of PARTITION BY, then those of ORDER BY.
+    pub keys: Vec<KeyProgram>,
+    /// How many of the keys belong to PARTITION BY.
+    pub partition_count: usize,
     /// Calls: output slot and call.
     pub calls: Vec<(usize, WindowProgram)>,
+}
+
+impl Window {
+    fn partition(&self) -> &[KeyProgram] {
+        &self.keys[..self.partition_count]
+    }
+
+    fn order(&self) -> &[KeyProgram] {
+        &self.keys[self.partition_count..]
+    }
 }
 
 /// A compiled call.
@@ -98,16 +110,19 @@ impl Plan for WindowPlan {
     }
 
     fn open(self: Arc<Self>, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Box<dyn Operator>> {
-        let input = self.input.clone().open(runtime, frame)?;
-        let evaluator = Evaluator::new(runtime, frame, &self.subplans);
-        let reservation = Reservation::new(runtime);
-        Ok(Box::new(WindowOperator {
-            plan: self,
-            input: Some(input),
-            evaluator,
-            output: Vec::new().into_iter(),
-            reservation,
-        }))
+        let mut operator = self.input.clone().open(runtime, frame)?;
+        for window in 0..self.windows.len() {
+            operator = Box::new(WindowOperator {
+                plan: self.clone(),
+                window,
+                input: Some(operator),
+                evaluator: Evaluator::new(runtime, frame, &self.subplans),
+                sorted: None,
+                output: Vec::new().into_iter(),
+                reservation: Reservation::new(runtime),
+            });
+        }
+        Ok(operator)
     }
 
     fn inputs(&self) -> Vec<Arc<dyn Plan>> {
@@ -119,92 +134,95 @@ impl Plan for WindowPlan {
     }
 }
 
+/// Computes the calls of one window. Its input is the operator of the window before.
 struct WindowOperator {
     plan: Arc<WindowPlan>,
+    /// Position among the plan's windows.
+    window: usize,
     input: Option<Box<dyn Operator>>,
     evaluator: Evaluator,
-    output: std::vec::IntoIter<Vec<Datum>>,
+    sorted: Option<Sorted>,
+    /// What is left of the current partition.
+    output: std::vec::IntoIter<Row>,
     reservation: Reservation,
 }
 
 #[async_trait]
 impl Operator for WindowOperator {
     async fn next(&mut self, rows_max: usize) -> SqlResult<Option<Batch>> {
-        if let Some(mut input) = self.input.take() {
-            let runtime = self.evaluator.runtime.clone();
-            let width = self.plan.input.layout().width();
-            let rows = collect(&mut *input, &runtime, width, &mut self.reservation).await?;
-            self.reservation.count(rows.len() * 2 * size_of::<Keyed>());
-            self.reservation.require()?;
-            self.output = self.compute(rows).await?.into_iter();
+        let plan = self.plan.clone();
+        let window = &plan.windows[self.window];
+        if let Some(input) = self.input.take() {
+            self.sorted = Some(self.sort(input, window).await?);
         }
-        self.evaluator.runtime.check()?;
-        let count = self.output.len().min(rows_max);
-        if count == 0 {
-            return Ok(None);
+        self.evaluator.runtime.breathe().await?;
+        let mut batch = Batch::new(plan.layout.width());
+        while !batch.is_full(rows_max) {
+            if let Some(row) = self.output.next() {
+                batch.push(row);
+                continue;
+            }
+            let (mut rows, keys) = self.next_partition(window).await?;
+            if rows.is_empty() {
+                break;
+            }
+            self.partition(window, &mut rows, &keys).await?;
+            self.output = rows.into_iter();
         }
-        Ok(Some(Batch::from_rows(
-            self.plan.layout.width(),
-            self.output.by_ref().take(count),
-        )))
+        Ok((!batch.is_empty()).then_some(batch))
     }
 }
 
-/// A row with the keys of the window being computed.
-struct Keyed {
-    partition: Vec<Datum>,
-    order: Vec<Datum>,
-    row: Vec<Datum>,
-}
+/// What a row of a partition costs beside its values: its vector, that of its keys, and a call's arguments and result.
+const ROW_BYTES: usize = 3 * size_of::<Row>() + 2 * size_of::<Datum>();
 
 impl WindowOperator {
-    async fn compute(&mut self, input: Batch) -> SqlResult<Vec<Vec<Datum>>> {
-        let plan = self.plan.clone();
-        let width = plan.layout.width();
-        let runtime = self.evaluator.runtime.clone();
-        let mut rows: Vec<Vec<Datum>> = input.into_rows();
-        for row in &mut rows {
-            row.resize(width, Datum::Null);
-        }
-        for window in &plan.windows {
-            let mut keyed = Vec::with_capacity(rows.len());
-            for row in rows {
-                let mut partition = Vec::with_capacity(window.partition.len());
-                self.evaluator
-                    .eval_into(&window.partition, &row, &mut partition)
-                    .await?;
-                let mut order = Vec::with_capacity(window.order.len());
-                for key in &window.order {
-                    order.push(self.evaluator.eval(&key.value, &row).await?);
+    async fn sort(&mut self, mut input: Box<dyn Operator>, window: &Window) -> SqlResult<Sorted> {
+        let width = window.keys.len() + self.plan.layout.width();
+        let mut sorter = Sorter::new(&self.evaluator.runtime, None);
+        while let Some(batch) = input.next(BATCH_ROWS).await? {
+            for row in batch.rows() {
+                let mut keyed = Vec::with_capacity(width);
+                for key in &window.keys {
+                    keyed.push(self.evaluator.eval(&key.value, row).await?);
                 }
-                runtime.budget.check_heap()?;
-                keyed.push(Keyed { partition, order, row });
+                keyed.extend_from_slice(row);
+                keyed.resize(width, Datum::Null);
+                sorter.push(keyed, &window.keys).await?;
             }
-            keyed.sort_by(|left, right| {
-                compare_partitions(&left.partition, &right.partition)
-                    .then_with(|| compare_keys(&left.order, &right.order, &window.order))
-            });
-            rows = Vec::with_capacity(keyed.len());
-            let mut keyed = keyed.into_iter().peekable();
-            while let Some(first) = keyed.next() {
-                let Keyed { partition, order, row } = first;
-                let (mut part, mut keys) = (vec![row], vec![order]);
-                while let Some(next) =
-                    keyed.next_if(|next| compare_partitions(&next.partition, &partition) == Ordering::Equal)
-                {
-                    part.push(next.row);
-                    keys.push(next.order);
-                }
-                self.partition(window, &mut part, &keys).await?;
-                rows.append(&mut part);
+            self.evaluator.runtime.breathe().await?;
+        }
+        drop(input);
+        sorter.finish(&window.keys).await
+    }
+
+    /// The rows of the next partition, and their keys of ORDER BY. Both are empty after the last partition.
+    async fn next_partition(&mut self, window: &Window) -> SqlResult<(Vec<Row>, Vec<Row>)> {
+        self.reservation.release();
+        let (mut rows, mut keys) = (Vec::new(), Vec::new());
+        let Some(sorted) = &mut self.sorted else {
+            return Ok((rows, keys));
+        };
+        let first = sorted.peek().map(|row| row[..window.partition_count].to_vec());
+        let first = first.unwrap_or_default();
+        let is_member = |row: &Row| compare_keys(row, &first, window.partition()).is_eq();
+        while sorted.peek().is_some_and(is_member) {
+            let mut row = sorted
+                .next_row(&window.keys)?
+                .expect("there is a row: it was just seen");
+            self.reservation.count(ROW_BYTES);
+            self.reservation.hold(&row)?;
+            keys.push(row.drain(..window.keys.len()).skip(window.partition_count).collect());
+            rows.push(row);
+            if rows.len().is_multiple_of(BATCH_ROWS) {
                 self.evaluator.runtime.breathe().await?;
             }
         }
-        Ok(rows)
+        Ok((rows, keys))
     }
 
     async fn partition(&mut self, window: &Window, rows: &mut [Vec<Datum>], keys: &[Vec<Datum>]) -> SqlResult<()> {
-        let partition = Partition::new(keys, &window.order);
+        let partition = Partition::new(keys, window.order());
         for (slot, call) in &window.calls {
             let values = match &call.kind {
                 WindowKind::Aggregate(aggregate) => self.aggregate(call, aggregate, rows, &partition).await?,
@@ -413,12 +431,4 @@ fn bucket(row: usize, count: usize, buckets: i64) -> i32 {
         larger + (row - larger * (size + 1)) / size.max(1)
     };
     bucket as i32 + 1
-}
-
-fn compare_partitions(left: &[Datum], right: &[Datum]) -> Ordering {
-    left.iter()
-        .zip(right)
-        .map(|(left, right)| compare(left, right))
-        .find(|ordering| ordering.is_ne())
-        .unwrap_or(Ordering::Equal)
 }

@@ -155,15 +155,27 @@ impl Sorted {
         (self.memory.bytes(), self.disk_bytes)
     }
 
+    /// The row that [`next_row`](Self::next_row) would return.
+    pub(crate) fn peek(&self) -> Option<&Row> {
+        match &self.merge {
+            Some(merge) => merge.heads.last().map(|(row, _)| row),
+            None => self.rows.as_slice().first(),
+        }
+    }
+
+    /// The next row, with its keys.
+    pub(crate) fn next_row(&mut self, keys: &[KeyProgram]) -> SqlResult<Option<Row>> {
+        match &mut self.merge {
+            Some(merge) => merge.next(keys),
+            None => Ok(self.rows.next()),
+        }
+    }
+
     /// The next rows, without their keys.
     pub(crate) fn next(&mut self, rows_max: usize, keys: &[KeyProgram]) -> SqlResult<Option<Batch>> {
         let mut batch: Option<Batch> = None;
         while !batch.as_mut().is_some_and(|batch| batch.is_full(rows_max)) {
-            let row = match &mut self.merge {
-                Some(merge) => merge.next(keys)?,
-                None => self.rows.next(),
-            };
-            let Some(row) = row else { break };
+            let Some(row) = self.next_row(keys)? else { break };
             let batch = batch.get_or_insert_with(|| Batch::new(row.len() - keys.len()));
             batch.push(row.into_iter().skip(keys.len()));
         }
