@@ -27,6 +27,8 @@ pub enum Rule {
     ReusedKey,
     /// A statement waits for a row that is deleted and inserted again. PostgreSQL skips it; the subject takes the new row.
     ReplacedRow,
+    /// Outside a transaction block, a statement whose row has moved to another partition is run again instead of failing.
+    MovedRow,
     /// A path write does not wait, or does not fail with 40001, where PostgreSQL locks the row.
     PathLocks,
     /// ON CONFLICT DO NOTHING skips a row without regard to updates that leave its key alone.
@@ -138,6 +140,9 @@ pub fn compare(situation: Situation, subject: &Outcome, reference: &Outcome) -> 
         (None, Some("40001")) if is_stale_snapshot && situation.skips_conflicts && waits == (false, true) => {
             Verdict::Diverged(Rule::SkippedConflict)
         }
+        (None, Some("40001")) if situation.isolation.is_none() && waits == (true, true) && has_moved(reference) => {
+            Verdict::Diverged(Rule::MovedRow)
+        }
         (None, Some("23514" | "23502")) if reference.reply.is_refused_at_bind && may_leave_values_unused => {
             Verdict::Diverged(Rule::UnusedParameter)
         }
@@ -149,6 +154,10 @@ pub fn compare(situation: Situation, subject: &Outcome, reference: &Outcome) -> 
         }
         (None, Some("22003" | "42P10")) if situation.has_kept_cast => Verdict::Diverged(Rule::KeptCast),
         (Some(_), Some("42P10")) if situation.has_kept_cast => Verdict::Explained(Rule::KeptCast),
+        // Only a deferred foreign key, whose parent has changed since the snapshot, makes PostgreSQL's COMMIT fail so.
+        (None, Some("40001")) if is_stale_snapshot && subject.reply.tag == "COMMIT" => {
+            Verdict::Diverged(Rule::NewestForeignKey)
+        }
         (None, Some("23503")) | (Some("23503"), None) if is_stale_snapshot => Verdict::Diverged(Rule::NewestForeignKey),
         (ours, theirs) => {
             let (ours, theirs) = (ours.unwrap_or("success"), theirs.unwrap_or("success"));
@@ -176,6 +185,11 @@ fn compare_waits(situation: Situation, subject: &Outcome, reference: &Outcome) -
         }
         (false, true) => Verdict::Differs("a missing wait".into()),
     }
+}
+
+fn has_moved(outcome: &Outcome) -> bool {
+    let error = outcome.reply.error.as_ref();
+    error.is_some_and(|(_, message)| message.contains("already moved to another partition"))
 }
 
 /// The number in a command tag.
@@ -303,6 +317,20 @@ mod tests {
         );
         assert!(differs(write, &updated(1), &at_bind));
         assert!(differs(write, &updated(0), &error("23514")));
+    }
+
+    #[test]
+    fn a_moved_row_is_explained_only_outside_a_block() {
+        let [mut passed, mut moved] = [rows(&[]), error("40001")];
+        (passed.has_waited, moved.has_waited) = (true, true);
+        assert!(differs(alone(Effect::Write), &passed, &moved));
+        moved.reply.error = Some(("40001".into(), "already moved to another partition".into()));
+        assert!(!differs(alone(Effect::Write), &passed, &moved));
+        let in_block = Situation {
+            isolation: Some(Isolation::ReadCommitted),
+            ..alone(Effect::Write)
+        };
+        assert!(differs(in_block, &passed, &moved));
     }
 
     #[test]
