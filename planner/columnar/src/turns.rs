@@ -27,6 +27,8 @@ pub(crate) type Sink = mpsc::Sender<RecordBatch>;
 pub(crate) struct Running {
     batches: mpsc::Receiver<RecordBatch>,
     task: JoinHandle<SqlResult<()>>,
+    /// How the task has ended, once it was joined.
+    outcome: Option<SqlResult<()>>,
 }
 
 impl Drop for Running {
@@ -43,18 +45,25 @@ impl Running {
     {
         let (sink, batches) = mpsc::channel(BATCHES_AHEAD);
         let task = threads::spawn(work(sink));
-        Running { batches, task }
+        Running {
+            batches,
+            task,
+            outcome: None,
+        }
     }
 
-    /// The next batch; `None` once the task has done all its work. Not to be called again after that, or after an error.
+    /// The next batch; `None` once the task has done all its work. Its end or error is repeated if asked again.
     pub(crate) async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
         if let Some(batch) = self.batches.recv().await {
             return Ok(Some(batch));
         }
-        match (&mut self.task).await {
-            Ok(done) => done.map(|()| None),
-            Err(error) => Err(SqlError::new(SqlState::INTERNAL_ERROR, error.to_string())),
-        }
+        let outcome = match self.outcome.take() {
+            Some(outcome) => outcome,
+            None => (&mut self.task)
+                .await
+                .unwrap_or_else(|error| Err(SqlError::new(SqlState::INTERNAL_ERROR, error.to_string()))),
+        };
+        self.outcome.insert(outcome).clone().map(|()| None)
     }
 
     /// Its batches for an operator of DataFusion.
@@ -88,4 +97,19 @@ pub(crate) async fn hand_on(mut stream: SendableRecordBatchStream, batches: Sink
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_may_be_asked_again_after_its_end() {
+        let mut done = Running::start(|_| async { Ok(()) });
+        let mut failed = Running::start(|_| async { Err(SqlError::unsupported("this")) });
+        for _ in 0..2 {
+            assert!(futures::executor::block_on(done.next()).unwrap().is_none());
+            assert!(futures::executor::block_on(failed.next()).is_err());
+        }
+    }
 }
