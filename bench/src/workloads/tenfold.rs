@@ -41,10 +41,14 @@ struct Outcome {
 fn at_scale(plan: &Plan, scale: usize) -> Result<Outcome> {
     let data = super::directory(plan)?;
     let server = Server::start_within(data.path(), &plan.binary, BUDGET_MEBIBYTES)?;
-    let mut seconds = vec![(
-        "pgbench -i".to_owned(),
-        time(|| pgbench::initialise(&server, 10 * scale))?,
-    )];
+    // A load is acknowledged once it is in the log. The first read waits until it is in table files, which is part of the load.
+    let initialise = || {
+        pgbench::initialise(&server, 10 * scale)?;
+        server
+            .sql("SELECT abalance FROM pgbench_accounts WHERE aid = 1")
+            .map(drop)
+    };
+    let mut seconds = vec![("pgbench -i".to_owned(), time(initialise)?)];
     for script in ["select-only", "tpcb-like"] {
         let run = pgbench::run(&server, &plan.load(8, "simple", Script::Builtin(script)))?;
         seconds.push((script.to_owned(), run.rate.recip()));

@@ -63,6 +63,12 @@ fn release_memory_early() {
     const PURGE_DELAY: c_int = 15;
     // SAFETY: it stores a word in a table whose bounds it checks; a thread that reads it meanwhile may use either value.
     unsafe { mi_option_set(PURGE_DELAY, 20) };
+    // mimalloc asks for transparent huge pages, and one live value then keeps 2 MiB resident.
+    #[cfg(target_os = "linux")]
+    // SAFETY: it sets a flag of this process, and takes no pointer.
+    unsafe {
+        libc::prctl(libc::PR_SET_THP_DISABLE, 1, 0, 0, 0);
+    }
     // RocksDB allocates from the C library.
     #[cfg(target_env = "gnu")]
     // SAFETY: mallopt takes the allocator's lock.
