@@ -29,7 +29,7 @@ pub use cluster::join as network;
 pub use consensus::{Service, ServiceId, Timing, Transport, TransportError, Version, threads};
 pub use coordinator::live::NameLocks;
 pub use coordinator::reading::LockedRead;
-pub use coordinator::rehearsal::{CommitPlan, RehearsedLock};
+pub use coordinator::rehearsal::{CommitPlan, Rehearsal, RehearsedLock};
 pub use coordinator::selection::{Conditions, OpenFilter, RowFilter, Selection};
 pub use coordinator::shard_rows::{ShardRows, Share, Shares};
 pub use coordinator::transaction;

@@ -74,6 +74,7 @@ static FAMILIES: &[&[Function]] = &[
     json::construct::FUNCTIONS,
     json::convert::FUNCTIONS,
     json::expand::FUNCTIONS,
+    json::patch::FUNCTIONS,
     json::path::FUNCTIONS,
     json::populate::FUNCTIONS,
 ];

@@ -453,7 +453,7 @@ impl Rewriter<'_> {
         self.tuple_target();
     }
 
-    /// `FOR [NO KEY] UPDATE | [KEY] SHARE [OF a, b]`
+    /// `FOR [NO KEY] UPDATE | [KEY] SHARE [OF a, b | OF a PATH (…)]`
     fn lock_clause(&mut self) -> bool {
         let (strength, base, words) =
             if self.is(1, Keyword::NO) && self.is(2, Keyword::KEY) && self.is(3, Keyword::UPDATE) {
@@ -491,6 +491,11 @@ impl Rewriter<'_> {
                 if self.token(0) != &Token::Comma {
                     break;
                 }
+                self.at += 1;
+            }
+            if self.is(0, Keyword::PATH) && self.token(1) == &Token::LParen {
+                self.push(Token::Period, span);
+                self.out.push(Marker::Subscript.token(self.span(0)));
                 self.at += 1;
             }
         }

@@ -47,6 +47,7 @@ const EFFECTS: [&str; 17] = [
 /// What a rehearsal found.
 pub(crate) struct LockReport {
     locks: Vec<Line>,
+    reasons: BTreeSet<String>,
     commit: CommitPlan,
     isolation: Isolation,
 }
@@ -74,11 +75,12 @@ impl LockReport {
         transaction.begin_rehearsal();
         let outcome = run(planner, context, prepared).await;
         let rehearsed = transaction.end_rehearsal();
-        let commit = transaction.commit_plan(&rehearsed);
+        let commit = transaction.commit_plan(&rehearsed.locks);
         transaction.rollback_to(mark).await?;
         outcome?;
         Ok(LockReport {
-            locks: lines(context, &rehearsed),
+            locks: lines(context, &rehearsed.locks),
+            reasons: rehearsed.reasons,
             commit,
             isolation: transaction.isolation(),
         })
@@ -100,6 +102,7 @@ impl LockReport {
                 format!("  {mode:mode_width$}  {path:path_width$}  {noun} {}", list(shards))
             }));
         }
+        text.extend(self.reasons.iter().map(|reason| format!("Wider: {reason}")));
         text.push(match self.commit.written.as_slice() {
             [] => "Commit: nothing to write".to_owned(),
             [shard] => format!("Commit: one phase on shard {shard}"),
@@ -122,6 +125,9 @@ impl LockReport {
             ("Commit Phases", json!(self.commit.written.len().min(2))),
             ("Commit Shards", json!(self.commit.written)),
         ];
+        if !self.reasons.is_empty() {
+            members.push(("Wider Locks", json!(self.reasons)));
+        }
         if self.confirms() {
             members.push(("Confirm Shards", json!(self.commit.read)));
         }

@@ -77,11 +77,50 @@ fn new_value() -> impl Strategy<Value = String> {
     ]
 }
 
+fn patch_operation() -> impl Strategy<Value = String> {
+    let pointer = || {
+        let steps = prop::collection::vec(
+            prop::sample::select(vec!["a", "a", "b", "0", "0", "1", "-", "01"]),
+            1..3,
+        );
+        steps.prop_map(|steps| format!("/{}", steps.join("/")))
+    };
+    let name = prop::sample::select(vec!["add", "add", "remove", "replace", "move", "copy", "test"]);
+    (name, pointer(), pointer(), scalar())
+        .prop_map(|(op, path, from, value)| serde_json::json!({"op": op, "path": path, "from": from, "value": value}))
+        .prop_map(|operation| operation.to_string())
+}
+
+/// A change of the value at a path, stored there again.
+fn nested_change() -> impl Strategy<Value = String> {
+    let setter = prop::sample::select(vec!["jsonb_set", "jsonb_subscript_set"]);
+    (steps(), setter, 0..3).prop_flat_map(|(path, setter, form)| {
+        let arrows = path
+            .iter()
+            .fold("doc".to_owned(), |base, step| format!("({base}->'{step}')"));
+        let old = match form {
+            0 => arrows,
+            1 => format!("coalesce({arrows}, '{{\"c\": 5}}')"),
+            _ => format!("(doc #> {})", braces(&path)),
+        };
+        change(old).prop_map(move |new| format!("{setter}(doc, {}, {new})", braces(&path)))
+    })
+}
+
 /// One path function around a base.
 fn change(base: String) -> BoxedStrategy<String> {
     let of = move || base.clone();
     let (b1, b2, b3, b4, b5, b6, b7) = (of(), of(), of(), of(), of(), of(), of());
+    let (b8, b9, b10, b11) = (of(), of(), of(), of());
+    let treatment = prop::sample::select(vec!["use_json_null", "delete_key", "return_target"]);
     prop_oneof![
+        2 => document().prop_map(move |patch| format!("jsonb_merge_patch({b8}, '{patch}')")),
+        4 => prop::collection::vec(patch_operation(), 1..3)
+            .prop_map(move |patch| format!("jsonb_patch({b9}, '[{}]')", patch.join(","))),
+        1 => (steps(), reading(), treatment)
+            .prop_map(move |(path, new, how)| format!("jsonb_set_lax({b10}, {}, {new}, true, '{how}')", braces(&path))),
+        1 => (prop::sample::select(NAMES.to_vec()), reading())
+            .prop_map(move |(key, new)| format!("({b11} || jsonb_build_object('{key}', {new}))")),
         4 => (steps(), new_value(), any::<bool>())
             .prop_map(move |(path, new, create)| format!("jsonb_set({b1}, {}, {new}, {create})", braces(&path))),
         3 => (steps(), new_value())
@@ -97,11 +136,16 @@ fn change(base: String) -> BoxedStrategy<String> {
 }
 
 fn assignment() -> impl Strategy<Value = String> {
-    change("doc".to_owned()).prop_flat_map(|one| prop_oneof![Just(one.clone()), change(one)])
+    let guarded = change("coalesce(doc, '{}')".to_owned());
+    prop_oneof![3 => change("doc".to_owned()), 1 => guarded, 2 => nested_change()]
+        .prop_flat_map(|one| prop_oneof![Just(one.clone()), change(one)])
 }
 
 fn condition() -> impl Strategy<Value = String> {
-    (reading(), 0..4).prop_map(|(read, kind)| match kind {
+    (reading(), document(), 0..8).prop_map(|(read, pattern, kind)| match kind {
+        4 | 5 => format!("{read} @> '{pattern}'"),
+        6 => format!("{read} ? 'x'"),
+        7 => format!("{read} ?| '{{a,1}}'"),
         0 => format!("{read} IS NULL"),
         1 => format!("coalesce({read}, '0') @> '1'"),
         2 => format!("coalesce(jsonb_typeof({read}) = 'object', false)"),
@@ -261,17 +305,12 @@ fn check(document: &Value, set: &str, when: &str, mutation: &(Vec<&str>, Option<
     let (Ok(set_bound), Ok(when_bound)) = (bind(set, Type::JSONB), bind(when, Type::BOOL)) else {
         return Err(TestCaseError::fail(format!("cannot be bound: {set} / {when}")));
     };
-    let target = Target {
-        columns: &set_bound.bound.columns,
-        parameters: &[],
-    };
+    let target = Target::new(&set_bound.bound.columns, &[]);
     let mut reads: Vec<Path> = derive::reads(&when_bound.bound.expr, &when_bound.bound.columns);
     let writes = match derive::writes(DOC, &set_bound.bound.expr, target) {
-        Some((writes, inputs)) => {
-            inputs
-                .iter()
-                .for_each(|input| reads.extend(derive::reads_with(input, target)));
-            Some(writes)
+        Some(writes) => {
+            reads.extend(writes.reads);
+            Some(writes.paths)
         }
         None => {
             reads.extend(derive::reads_with(&set_bound.bound.expr, target));
@@ -279,9 +318,10 @@ fn check(document: &Value, set: &str, when: &str, mutation: &(Vec<&str>, Option<
         }
     };
     let paths = resolved(&writes, document);
+    let is_array = |path: &Path| lookup(document, &names(&path.steps)).is_some_and(Value::is_array);
     let locked: Vec<Vec<String>> = paths
         .iter()
-        .chain(&reads)
+        .chain(&derive::resolve_reads(&reads, is_array))
         .filter(|path| path.column == DOC)
         .map(|path| names(&path.steps))
         .collect();
@@ -376,7 +416,7 @@ fn check_parts(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 3000, ..ProptestConfig::default() })]
 
     #[test]
     fn nothing_outside_of_the_derived_paths_is_read_or_written(
@@ -414,23 +454,35 @@ fn places_are_derived_as_precisely_as_promised() {
         (
             "jsonb_set(jsonb_set(doc, '{a}', '1'), '{b}', '2')",
             "doc ? 'a'",
-            "write a write b read ",
+            "write a write b read \0elements read a/\0type",
         ),
+        (
+            "jsonb_set(coalesce(doc, '{}'), '{a}', doc->'a' || jsonb_build_object('b', doc->'c'))",
+            "doc @> '{\"d\": {\"e\": 1}}' AND doc IS NOT NULL",
+            "write a/b read \0type read d/e read c",
+        ),
+        (
+            "jsonb_merge_patch(doc, '{\"a\": {\"b\": null}, \"c\": [1]}')",
+            "true",
+            "write a/b write c",
+        ),
+        (
+            "jsonb_patch(doc, '[{\"op\": \"copy\", \"from\": \"/a\", \"path\": \"/b/c\"}]')",
+            "true",
+            "write b/c read a",
+        ),
+        ("jsonb_set(doc, string_to_array('a.b', '.'), '1')", "true", "write a/b"),
         ("jsonb_set(doc, array[id::text], '1')", "true", "write * read "),
     ] {
         let (set, when) = (bind(set, Type::JSONB).unwrap(), bind(when, Type::BOOL).unwrap());
-        let target = Target {
-            columns: &set.bound.columns,
-            parameters: &[],
-        };
+        let target = Target::new(&set.bound.columns, &[]);
         let mut reads = derive::reads(&when.bound.expr, &when.bound.columns);
         let mut found: Vec<String> = Vec::new();
         match derive::writes(DOC, &set.bound.expr, target) {
-            Some((writes, inputs)) => {
-                found.extend(writes.iter().map(|write| format!("write {}", write.steps.join("/"))));
-                inputs
-                    .iter()
-                    .for_each(|input| reads.extend(derive::reads_with(input, target)));
+            Some(writes) => {
+                let paths = writes.paths.iter();
+                found.extend(paths.map(|write| format!("write {}", write.steps.join("/"))));
+                reads.extend(writes.reads);
             }
             None => {
                 found.push("write *".to_owned());

@@ -232,6 +232,7 @@ fn push_path(text: &mut String, relation: Option<&Relation>, path: &Path) {
     }
     for step in &path.steps {
         let _ = match step {
+            Step::Member(name) if &**name == planner_binder::derive::TYPE_STEP => write!(text, "/#type"),
             Step::Member(name) => write!(text, "/{name}"),
             Step::Element(position) => write!(text, "/{position}"),
         };

@@ -3,11 +3,13 @@
 mod added_columns;
 mod additions;
 mod anomalies;
+mod everyday_updates;
 mod foreign_keys;
 mod granularity;
 mod hand_over;
 mod lock_memory;
 mod lock_rules;
+mod locked_paths;
 mod newest_rows;
 mod path_locks;
 mod serializable;

@@ -7,6 +7,8 @@
 //! cannot be wrong is the one the statement itself gives. Other transactions are not waited for and notice nothing; what
 //! they hold or change meanwhile may make the real run ask for something else.
 
+use std::collections::BTreeSet;
+
 use crate::coordinator::transaction::Inner;
 use crate::routing::placement::META;
 use crate::{LockName, LockRequest, Mode, Transaction};
@@ -20,6 +22,15 @@ pub struct RehearsedLock {
     pub name: LockName,
     /// Mode.
     pub mode: Mode,
+}
+
+/// What a rehearsed statement did.
+#[derive(Debug, Default)]
+pub struct Rehearsal {
+    /// The locks that it asked for, in that order.
+    pub locks: Vec<RehearsedLock>,
+    /// Why some of them are wider than the paths that it names.
+    pub reasons: BTreeSet<String>,
 }
 
 /// How a transaction would commit as it stands.
@@ -41,12 +52,22 @@ pub(crate) fn is_on(inner: &Inner) -> bool {
 impl Transaction {
     /// From now on lock requests are noted, not made.
     pub fn begin_rehearsal(&self) {
-        self.inner.state.lock().rehearsal = Some(Vec::new());
+        self.inner.state.lock().rehearsal = Some(Rehearsal::default());
     }
 
-    /// Ends what [`begin_rehearsal`](Self::begin_rehearsal) began: the locks asked for since, in that order.
-    pub fn end_rehearsal(&self) -> Vec<RehearsedLock> {
+    /// Ends what [`begin_rehearsal`](Self::begin_rehearsal) began.
+    pub fn end_rehearsal(&self) -> Rehearsal {
         self.inner.state.lock().rehearsal.take().unwrap_or_default()
+    }
+
+    /// Notes why the statement needs wider locks, if this is a rehearsal.
+    pub fn explain_locks(&self, reasons: impl FnOnce() -> Vec<String>) {
+        if is_on(&self.inner) {
+            let reasons = reasons();
+            if let Some(rehearsal) = &mut self.inner.state.lock().rehearsal {
+                rehearsal.reasons.extend(reasons);
+            }
+        }
     }
 
     /// How the transaction would commit with the writes it has and, beside the locks it holds, those of a rehearsal.
@@ -75,7 +96,7 @@ pub(crate) fn note(inner: &Inner, groups: &[(u32, Vec<LockRequest>)]) -> bool {
         return false;
     };
     for (shard, requests) in groups {
-        noted.extend(requests.iter().map(|request| RehearsedLock {
+        noted.locks.extend(requests.iter().map(|request| RehearsedLock {
             shard: *shard,
             name: request.name.clone(),
             mode: request.mode,

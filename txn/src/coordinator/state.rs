@@ -78,8 +78,8 @@ pub(crate) struct State {
     savepoints: Vec<Savepoint>,
     /// Grows with every savepoint and lock request; the lock table's marks are these numbers.
     pub(crate) clock: u64,
-    /// Locks a rehearsed statement asked for; `None` outside of rehearsals.
-    pub(crate) rehearsal: Option<Vec<crate::RehearsedLock>>,
+    /// What a rehearsed statement asked for; `None` outside of rehearsals.
+    pub(crate) rehearsal: Option<crate::Rehearsal>,
 }
 
 impl State {

@@ -2,7 +2,7 @@
 
 use sqlparser::ast as sql;
 
-use crate::bound::{ColumnId, Expr, ExprKind, LockWait, OutputColumn, Rel, RowLock, RowLockStrength};
+use crate::bound::{ColumnId, Expr, ExprKind, LockWait, LockedPath, OutputColumn, Rel, RowLock, RowLockStrength};
 use crate::parse::marker::{LockStrength, Marker};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
@@ -16,6 +16,8 @@ pub(super) struct Lock {
     wait: LockWait,
     /// Names after OF, with their positions; empty means all.
     of: Vec<(String, Option<u32>)>,
+    /// The list after PATH.
+    paths: Vec<sql::Expr>,
 }
 
 impl Lock {
@@ -57,7 +59,13 @@ pub(super) fn read_locks(binder: &Binder<'_>, clauses: &[sql::LockClause]) -> Sq
             Some(sql::NonBlock::Nowait) => LockWait::NoWait,
             Some(sql::NonBlock::SkipLocked) => LockWait::SkipLocked,
         };
-        locks.push(Lock { strength, wait, of });
+        let paths = super::locked_path::read_paths(binder, clause, strength, of.len())?;
+        locks.push(Lock {
+            strength,
+            wait,
+            of,
+            paths,
+        });
     }
     Ok(locks)
 }
@@ -95,14 +103,14 @@ impl Binder<'_> {
     }
 
     /// The row locks of the current level, one for each scan: the strongest clause wins.
-    pub(super) fn bind_locks(&mut self, locks: &[Lock]) -> SqlResult<Vec<RowLock>> {
+    pub(super) fn bind_locks(&mut self, rel: &Rel, locks: &[Lock]) -> SqlResult<Vec<RowLock>> {
         let lockable = self.scope().lockable.clone();
         let mut bound: Vec<RowLock> = Vec::new();
         for lock in locks {
             if lock.of.is_empty() {
                 for entry in &lockable {
                     // What cannot be locked is skipped unless it is named.
-                    add_locks(&mut bound, lock, &entry.target);
+                    add_locks(&mut bound, lock, &entry.target, &[]);
                 }
                 continue;
             }
@@ -115,7 +123,9 @@ impl Binder<'_> {
                     )
                     .at(*position));
                 }
-                add_locks(&mut bound, lock, &entry.target);
+                let paths = lock.paths.iter().map(|path| self.bind_locked_path(rel, &entry, path));
+                let paths: Vec<LockedPath> = paths.collect::<SqlResult<_>>()?;
+                add_locks(&mut bound, lock, &entry.target, &paths);
             }
         }
         bound.iter().for_each(|lock| self.need_lock(lock.row_key));
@@ -149,7 +159,7 @@ impl Binder<'_> {
     }
 }
 
-fn add_locks(bound: &mut Vec<RowLock>, lock: &Lock, target: &LockTarget) {
+fn add_locks(bound: &mut Vec<RowLock>, lock: &Lock, target: &LockTarget, paths: &[LockedPath]) {
     for LockedScan {
         table,
         row_key,
@@ -159,6 +169,10 @@ fn add_locks(bound: &mut Vec<RowLock>, lock: &Lock, target: &LockTarget) {
         match bound.iter_mut().find(|known| known.row_key == *row_key) {
             Some(known) => {
                 known.strength = known.strength.max(Some(lock.strength));
+                match paths.is_empty() || known.paths.is_empty() {
+                    true => known.paths.clear(),
+                    false => known.paths.extend_from_slice(paths),
+                }
                 if lock.wait != LockWait::Wait && known.wait != LockWait::NoWait {
                     known.wait = lock.wait;
                 }
@@ -169,6 +183,7 @@ fn add_locks(bound: &mut Vec<RowLock>, lock: &Lock, target: &LockTarget) {
                 table_oid: *table_oid,
                 strength: Some(lock.strength),
                 wait: lock.wait,
+                paths: paths.to_vec(),
             }),
         }
     }
@@ -184,6 +199,7 @@ fn add_pins(bound: &mut Vec<RowLock>, target: &LockTarget) {
                 table_oid: scan.table_oid,
                 strength: None,
                 wait: LockWait::Wait,
+                paths: Vec::new(),
             });
         }
     }

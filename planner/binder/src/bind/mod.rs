@@ -36,6 +36,7 @@ mod from_expression;
 mod group;
 mod join;
 mod lock;
+mod locked_path;
 mod meaning;
 mod modify;
 mod name;
@@ -73,3 +74,7 @@ pub use meaning::{Renaming, ShownQuery, StoredQuery, written};
 pub use resolve::{Clock, Definition, Site};
 pub(crate) use routine::give;
 pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};
+
+/// Built-in functions that a user's function of the same name hides. Neither PostgreSQL 15 nor the first release has them, so
+/// applications may have defined them in their own way.
+pub(crate) const YIELDING: [&str; 2] = ["jsonb_merge_patch", "jsonb_patch"];

@@ -94,7 +94,7 @@ impl Binder<'_> {
                 calls: windows,
             };
         }
-        let locks = self.bind_locks(&tail.locks)?;
+        let locks = self.bind_locks(&rel, &tail.locks)?;
         for lock in &locks {
             super::lock::expose_key(&mut rel, lock.row_key, Type::BYTEA);
             if let Some(table_oid) = lock.table_oid {

@@ -288,6 +288,17 @@ pub struct RowLock {
     pub strength: Option<RowLockStrength>,
     /// What to do when it is held.
     pub wait: LockWait,
+    /// The paths that are locked; none for the whole row.
+    pub paths: Vec<LockedPath>,
+}
+
+/// A path of `FOR UPDATE OF t PATH (…)`.
+#[derive(Clone, Debug)]
+pub struct LockedPath {
+    /// Name of the column. Its position may differ between partitions.
+    pub column: String,
+    /// Each gives a key, a position or an array of keys, and reads no row.
+    pub steps: Vec<Expr>,
 }
 
 /// Strength of a row lock.

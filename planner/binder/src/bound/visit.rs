@@ -173,8 +173,12 @@ macro_rules! visitors {
                 | Rel::SystemScan(_)
                 | Rel::SetOperation { .. }
                 | Rel::With { .. }
-                | Rel::CteRef { .. }
-                | Rel::LockRows { .. } => {}
+                | Rel::CteRef { .. } => {}
+                Rel::LockRows { locks, .. } => {
+                    for path in locks.$iter().flat_map(|lock| lock.paths.$iter()) {
+                        path.steps.$iter().for_each(&mut *f);
+                    }
+                }
                 Rel::Values { rows, .. } => {
                     for row in rows {
                         row.$iter().for_each(&mut *f);

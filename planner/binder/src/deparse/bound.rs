@@ -445,10 +445,17 @@ impl<'a> Deparser<'a> {
     }
 
     fn function_name(&self, function: &Function) -> String {
-        let catalog = self.session.catalog().filter(|_| function.is_routine());
+        let may_be_hidden = crate::bind::YIELDING.contains(&function.name);
+        let catalog = self
+            .session
+            .catalog()
+            .filter(|_| function.is_routine() || may_be_hidden);
         let routine = catalog.as_ref().and_then(|catalog| catalog.routines.get(&function.oid));
         match (&catalog, routine) {
             (Some(catalog), Some(routine)) => signature::name(catalog, self.session, routine),
+            (Some(catalog), None) if !catalog.routines_named(self.session, None, function.name).is_empty() => {
+                format!("pg_catalog.{}", function.name)
+            }
             _ => quote_ident(function.name),
         }
     }

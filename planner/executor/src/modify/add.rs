@@ -129,19 +129,13 @@ fn json_addition<'e>(
     matches!(&document.kind, ExprKind::Column(id) if own(*id)).then_some(())?;
     let texts = derive::constant_path(path, target.parameters)?;
     let steps: Vec<Step> = texts.iter().map(|text| derive::step(text)).collect::<Option<_>>()?;
-    let ExprKind::Call { function, args } = &new.kind else {
-        return None;
-    };
-    let [sum] = args.as_slice() else { return None };
-    if function.name != "to_jsonb" || steps.is_empty() {
-        return None;
-    }
+    let sum = number_as_jsonb(new).filter(|_| !steps.is_empty())?;
     let is_place = |expr: &Expr| {
         derive::place_of(expr, target.parameters).is_some_and(|(id, at)| own(id) && at == steps)
             // A place ends before a position without a lock name, and the accessors go on.
             && containers_of(expr, target).is_some_and(|containers| containers.len() == steps.len())
     };
-    let is_operand = |expr: &Expr| match &expr.kind {
+    let is_operand = |expr: &Expr| match &without_default(expr).kind {
         // The sum has the operand's type: a wider one would have other bounds.
         ExprKind::Call { function, args } if matches!(function.name, "int2" | "int4" | "int8" | "numeric") => {
             expr.ty.oid == sum.ty.oid && args.len() == 1 && args[0].ty.oid == oid::JSONB && is_place(&args[0])
@@ -164,12 +158,33 @@ fn json_addition<'e>(
     })
 }
 
+/// The number in `to_jsonb(number)` or `number::text::jsonb`.
+fn number_as_jsonb(value: &Expr) -> Option<&Expr> {
+    match &value.kind {
+        ExprKind::Call { function, args } if function.name == "to_jsonb" && args.len() == 1 => args.first(),
+        ExprKind::ConvertIo(text) if matches!(text.ty.oid, oid::TEXT | oid::VARCHAR) => match &text.kind {
+            ExprKind::ConvertIo(number) => Some(number),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The first argument of `coalesce(number, constant)`. Where the number is missing, the assignment is a plain write anyway.
+fn without_default(operand: &Expr) -> &Expr {
+    let is_constant = |default: &Expr| default.columns().is_empty() && !default.has_subquery();
+    match &operand.kind {
+        ExprKind::Coalesce(args) if args.len() == 2 && is_constant(&args[1]) && args[0].ty == operand.ty => &args[0],
+        _ => operand,
+    }
+}
+
 /// The accessor under the cast in the operand of a sum that is not its amount.
 fn accessor_of<'e>(sum: &'e Expr, amount: &Expr) -> Option<&'e Expr> {
     let ExprKind::Call { args, .. } = &sum.kind else {
         return None;
     };
-    match &args.iter().find(|arg| !std::ptr::eq(*arg, amount))?.kind {
+    match &without_default(args.iter().find(|arg| !std::ptr::eq(*arg, amount))?).kind {
         ExprKind::Call { args, .. } => args.first(),
         ExprKind::ConvertIo(text) => Some(text),
         _ => None,

@@ -44,6 +44,7 @@ impl Runner<'_> {
         for (assignment, value) in assignments.iter().zip(values) {
             new[assignment.column as usize] = value;
         }
+        self.context.transaction.explain_locks(|| self.reasons(derived, &old));
         let paths = target::resolve_all(derived, Some(&old), &additions);
         let mut rewrite = Rewrite { old, new, paths };
         if derived.iter().any(|derived| !derived.paths.is_empty()) {
@@ -107,7 +108,8 @@ impl Runner<'_> {
     ) -> SqlResult<()> {
         let table = self.program.table.id;
         let is_covered = |path: &&Path| rewrite.paths.iter().any(|written| derive::covers(written, path));
-        let read = derive::minimal(read.iter().filter(|path| !is_covered(path)).cloned().collect());
+        let mut read = derive::resolve_reads(read, |_| true);
+        read.retain(|path| !is_covered(&path));
         let exclusive = written.iter().map(|path| (path, Mode::Exclusive));
         let requests = exclusive.chain(read.iter().map(|path| (path, Mode::Shared)));
         let requests = requests.map(|(path, mode)| row_lock(table, key, RowPart::Path(path.clone()), mode));

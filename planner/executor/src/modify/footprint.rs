@@ -1,15 +1,17 @@
 //! Footprint: which paths of its target row a statement reads and writes, and how much of the row it locks for that
-//! (PROTOCOL.md L2, L3, L5). It is derived once a statement, from expressions alone.
+//! (PROTOCOL.md L2, L3, L5). It is derived from expressions alone: once a statement, and again for each row of a source that
+//! supplies a path.
 
-use storage::Path;
+use storage::{Datum, Path};
 use txn::Isolation;
 
 use super::add::{self, Addition};
-use super::derive::{self, PathWrite, Target};
+use super::derive::{self, PathWrite, Target, Writes};
 use super::run::Runner;
-use crate::bound::Assignment;
+use crate::bound::{Assignment, ColumnId, Expr};
 use crate::catalog::{ConstraintKind, LockGranularity};
 use crate::partition::Mapping;
+use crate::types::oid;
 
 /// How much of a row a statement locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +47,43 @@ impl Derived<'_> {
     }
 }
 
+/// What an assignment reads, and the paths that it writes; none if it writes its whole column.
+fn effect(assignment: &Assignment, target: Target<'_>) -> Writes {
+    derive::writes(assignment.column, &assignment.value, target).unwrap_or_else(|| Writes {
+        paths: Vec::new(),
+        reads: derive::reads_with(&assignment.value, target),
+    })
+}
+
+/// Whether the values of a source row may narrow what was derived without them: a document is assigned whole, from its old value.
+pub(super) fn awaits_source(derived: &[Derived<'_>], assignments: &[Assignment], read: &[Path]) -> bool {
+    let is_rewritten = |(derived, assignment): (&Derived<'_>, &Assignment)| {
+        let is_read = read.iter().any(|path| path.column == derived.column);
+        derived.paths.is_empty() && assignment.value.ty.oid == oid::JSONB && is_read
+    };
+    derived.iter().all(|derived| derived.addition.is_none()) && derived.iter().zip(assignments).any(is_rewritten)
+}
+
 impl Runner<'_> {
+    /// As [`Self::derive`], for one row of a source: `values` are those of its columns `ids`. Gives what is written, and what
+    /// that and the conditions read.
+    pub(super) fn derive_for_source<'e, 'c>(
+        &self,
+        (assignments, conditions): (&'e [Assignment], impl IntoIterator<Item = &'c Expr>),
+        columns: &[(u16, ColumnId)],
+        (ids, values): (&[ColumnId], &[Datum]),
+    ) -> (Vec<Derived<'e>>, Vec<Path>) {
+        let is_other = |(id, _): &(ColumnId, &Datum)| columns.iter().all(|(_, own)| own != id);
+        let source: Vec<_> = ids.iter().copied().zip(values).filter(is_other).collect();
+        let target = Target {
+            source: &source,
+            ..Target::new(columns, &self.context.parameters)
+        };
+        let reads = conditions.into_iter().flat_map(|expr| derive::reads_with(expr, target));
+        let mut read = reads.collect();
+        (self.derive(assignments, target, &mut read), read)
+    }
+
     /// What the assignments write, and (added to `read`) what they read of the target row.
     pub(super) fn derive<'e>(
         &self,
@@ -57,25 +95,15 @@ impl Runner<'_> {
         // An increment is a write like any other to REPEATABLE READ, unless the table asks otherwise.
         let may_add = self.context.transaction.isolation() != Isolation::RepeatableRead
             || self.granularity() == LockGranularity::Column;
+        // Amounts are compiled for the statement, not for a source row.
+        let may_add = may_add && target.source.is_empty();
         for assignment in assignments {
             let ty = self.program.table.columns[assignment.column as usize].ty;
             let addition = add::addition(assignment.column, ty, &assignment.value, target).filter(|_| may_add);
-            let paths = match derive::writes(assignment.column, &assignment.value, target) {
-                Some((paths, inputs)) => {
-                    if addition.is_none() {
-                        for input in inputs {
-                            read.extend(derive::reads_with(input, target));
-                        }
-                    }
-                    paths
-                }
-                None => {
-                    if addition.is_none() {
-                        read.extend(derive::reads_with(&assignment.value, target));
-                    }
-                    Vec::new()
-                }
-            };
+            let Writes { paths, reads } = effect(assignment, target);
+            if addition.is_none() {
+                read.extend(reads);
+            }
             derived.push(Derived {
                 column: assignment.column,
                 is_generated: false,
@@ -98,7 +126,7 @@ impl Runner<'_> {
             let row_columns = self.row_columns.clone();
             let target = Target {
                 columns: &row_columns,
-                parameters: target.parameters,
+                ..target
             };
             for (_, expr) in &self.modify.returning {
                 read.extend(derive::reads_with(expr, target));
@@ -122,13 +150,7 @@ impl Runner<'_> {
         // One demotion reads more, which may demote another.
         while let Some(seen) = (0..derived.len()).find(|at| self.is_seen(derived, *at, read)) {
             derived[seen].addition = None;
-            let assignment = &assignments[seen];
-            match derive::writes(assignment.column, &assignment.value, target) {
-                Some((_, inputs)) => inputs
-                    .into_iter()
-                    .for_each(|input| read.extend(derive::reads_with(input, target))),
-                None => read.extend(derive::reads_with(&assignment.value, target)),
-            }
+            read.extend(effect(&assignments[seen], target).reads);
         }
         let additions = derived.iter_mut().filter_map(|derived| derived.addition.as_mut());
         for (at, (place, _)) in additions.enumerate() {

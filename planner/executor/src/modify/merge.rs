@@ -23,7 +23,7 @@ use super::footprint::{self, Derived, Extent};
 use super::plan::{MergePlace, MergePlan};
 use super::run::Runner;
 use super::writer::Arbiters;
-use crate::bound::{MergeAction, MergeActionKind, ModifyKind};
+use crate::bound::{ColumnId, MergeAction, MergeActionKind, ModifyKind};
 use crate::relational::RowEvaluator;
 use crate::relational::read_locks::{ScanTarget, Wants};
 use crate::{SqlError, SqlResult, SqlState};
@@ -53,6 +53,10 @@ struct Action<'a> {
     moves: bool,
     /// What the choice of this action and its values read of the target row.
     read: Vec<Path>,
+    /// What the choice alone reads.
+    chosen_by: Vec<Path>,
+    /// Whether `derived` and `read` are made anew for each row of the source.
+    awaits_source: bool,
 }
 
 impl Action<'_> {
@@ -109,10 +113,7 @@ impl<'a> Runner<'a> {
         self.program = place.program.clone();
         self.partition_columns = self.writer.partition_columns(&self.program)?;
         let parameters = self.context.parameters.clone();
-        let target = Target {
-            columns: &place.old_columns,
-            parameters: &parameters,
-        };
+        let target = Target::new(&place.old_columns, &parameters);
         let mut chosen_by = derive::reads_with(on, target);
         let mut merging = Merging {
             place,
@@ -134,6 +135,8 @@ impl<'a> Runner<'a> {
                 defaults: compiled.defaults.evaluator(self.scope),
                 amounts: compiled.amounts.of(&derived, self.scope)?.evaluator(self.scope),
                 moves: self.moves(&derived),
+                awaits_source: footprint::awaits_source(&derived, &compiled.assignments, &read),
+                chosen_by: chosen_by.clone(),
                 derived,
                 read,
             });
@@ -202,7 +205,9 @@ impl<'a> Runner<'a> {
                 }
             }
             whole.extend_from_slice(&others);
-            let is_done = self.merge_matched(key, whole, &others, &mut merging).await;
+            let is_done = self
+                .merge_matched(key, whole, (&plan.extra, &others), &mut merging)
+                .await;
             known.insert(table, merging);
             if is_done? {
                 return Ok(());
@@ -219,7 +224,7 @@ impl<'a> Runner<'a> {
         &mut self,
         key: &Key,
         mut whole: Vec<Datum>,
-        others: &[Datum],
+        (ids, others): (&[ColumnId], &[Datum]),
         merging: &mut Merging<'_>,
     ) -> SqlResult<bool> {
         let mut chosen = merging.choose(true, &whole).await?;
@@ -232,6 +237,13 @@ impl<'a> Runner<'a> {
                 return Ok(true);
             }
             self.check_unchanged(key)?;
+            if action.awaits_source && !ids.is_empty() {
+                let columns = &merging.place.old_columns;
+                let (derived, mut read) = self.derive_for_source((action.assignments, []), columns, (ids, others));
+                read.extend(action.chosen_by.iter().cloned());
+                read.retain(|path| !self.program.primary_key.contains(&path.column));
+                (action.derived, action.read) = (derived, derive::minimal(read));
+            }
             let mut amounts = Vec::new();
             if !action.amounts.is_empty() {
                 amounts = action.amounts.eval_all(&whole).await?;

@@ -22,6 +22,7 @@ mod merge;
 pub mod parts;
 pub mod plan;
 pub mod program;
+mod reasons;
 mod referential_action;
 mod route;
 pub mod run;

@@ -26,6 +26,9 @@ pub(super) fn of_update(program: &TableProgram, derived: &[Derived<'_>], read: &
         }
         if let Some((_, addition)) = &derived.addition {
             parts.add(&addition.path);
+        } else if derived.paths.is_empty() && !derived.is_generated {
+            // Only the difference from the old value is stored.
+            parts.add(&Path::column(derived.column));
         }
     }
     let programs = program.generated.iter().map(|(_, program)| program);

@@ -37,6 +37,8 @@ pub struct TableProgram {
 
 /// A generated column, constraint or index: when one of the paths that it reads is written, all of them must stand still.
 pub(super) struct Dependent {
+    /// What it is, for EXPLAIN (LOCKS).
+    pub(super) name: String,
     pub(super) reads: Vec<Path>,
     /// The column that it fills, if it is a generated one.
     pub(super) generates: Option<u16>,
@@ -144,14 +146,17 @@ impl TableProgram {
 
     fn find_dependents(&self) -> Vec<Dependent> {
         let generated = self.generated.iter().map(|(at, generated)| Dependent {
+            name: format!("generated column {}", self.table.columns[usize::from(*at)].name),
             reads: generated.reads.clone(),
             generates: Some(*at),
         });
-        let checks = self.checks.iter().map(|(_, check)| check.reads.clone());
+        let checks = self.checks.iter();
+        let checks = checks.map(|(name, check)| (format!("constraint {name}"), check.reads.clone()));
         // Whatever its checks are now: adding one does not change the table's version.
         let domains = self.table.live_columns().filter(|(_, column)| column.domain.is_some());
-        let domains = domains.map(|(at, _)| vec![Path::column(at)]);
-        let indexes = self.indexes.iter().map(|index| index.reads().cloned().collect());
+        let domains = domains.map(|(at, column)| (format!("the domain of {}", column.name), vec![Path::column(at)]));
+        let indexes = self.indexes.iter();
+        let indexes = indexes.map(|index| (format!("index {}", index.index.name), index.reads().cloned().collect()));
         // A parent is looked for by all columns of its key, those that stay too.
         let foreign = self
             .table
@@ -159,12 +164,17 @@ impl TableProgram {
             .iter()
             .filter_map(|constraint| match &constraint.kind {
                 ConstraintKind::Foreign { columns, .. } if columns.len() > 1 => {
-                    Some(columns.iter().copied().map(Path::column).collect())
+                    let reads = columns.iter().copied().map(Path::column).collect();
+                    Some((format!("constraint {}", constraint.name), reads))
                 }
                 _ => None,
             });
         let others = checks.chain(domains).chain(indexes).chain(foreign);
-        let others = others.map(|reads| Dependent { reads, generates: None });
+        let others = others.map(|(name, reads)| Dependent {
+            name,
+            reads,
+            generates: None,
+        });
         generated.chain(others).collect()
     }
 

@@ -576,10 +576,7 @@ impl<'a> Runner<'a> {
             return Err(SqlError::new(SqlState::INTERNAL_ERROR, "no UPDATE or DELETE"));
         };
         let parameters = self.context.parameters.clone();
-        let target = Target {
-            columns: &place.old_columns,
-            parameters: &parameters,
-        };
+        let target = Target::new(&place.old_columns, &parameters);
         let mut read = recheck
             .as_ref()
             .map(|recheck| derive::reads_with(recheck, target))
@@ -589,6 +586,9 @@ impl<'a> Runner<'a> {
         let moves = self.moves(&derived);
         let is_delete = matches!(self.modify.kind, ModifyKind::Delete { .. });
         Ok(Changing {
+            awaits_source: !moves
+                && !changes.extra.is_empty()
+                && footprint::awaits_source(&derived, &place.assignments, &read),
             parts: match is_delete || moves {
                 true => None,
                 false => parts::of_update(&self.program, &derived, &read),
@@ -625,6 +625,11 @@ impl<'a> Runner<'a> {
             _ => self.modify.table.id,
         };
         let mut change = self.enter(table, changes, known)?;
+        if let (true, ModifyKind::Update { recheck, .. }) = (change.awaits_source, &self.modify.kind) {
+            let (exprs, columns) = ((&change.place.assignments[..], recheck), &change.place.old_columns);
+            (change.derived, change.read) = self.derive_for_source(exprs, columns, (changes.extra, &others));
+            change.parts = parts::of_update(&self.program, &change.derived, &change.read);
+        }
         let result = self.change_known(&key, &others, &mut change, is_unsure).await;
         known.insert(table, change);
         result
@@ -768,6 +773,8 @@ struct Changing<'a> {
     place: &'a ChangePlace,
     derived: Vec<Derived<'a>>,
     read: Vec<Path>,
+    /// Whether `derived`, `read` and `parts` are made anew for each row of the source.
+    awaits_source: bool,
     /// Whether rows may go to another key or partition.
     moves: bool,
     partition_columns: Vec<u16>,

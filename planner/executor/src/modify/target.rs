@@ -68,6 +68,7 @@ impl Runner<'_> {
         };
         let Some(written) = written else { return Ok(None) };
         let added = added(derived, &additions);
+        let (derived_read, read) = (read, &resolve_reads(read, None)[..]);
         let requests = if whole {
             vec![row_lock(table, key, RowPart::Row, Mode::Exclusive)]
         } else if extent == Extent::Data {
@@ -86,7 +87,10 @@ impl Runner<'_> {
         let mut suits = |row: &mut Row| {
             stored_width = program.complete(row);
             let fits = |addition| is_addition(derived, addition, row, extent);
-            whole || (additions.iter().all(fits) && resolve_all(derived, Some(row), &additions) == written)
+            whole
+                || (additions.iter().all(fits)
+                    && resolve_all(derived, Some(row), &additions) == written
+                    && resolve_reads(derived_read, Some(row)) == read)
         };
         let reads = self.looked_at(read, &written, extent);
         let paths: Vec<Path> = added.iter().map(|(path, _)| path.clone()).collect();
@@ -153,7 +157,7 @@ impl Runner<'_> {
         let mut additions = additions_of(derived, amounts);
         let mut held: Vec<Path> = Vec::new();
         let mut added: Vec<Path> = Vec::new();
-        let mut first = true;
+        let mut shared: Vec<Path> = Vec::new();
         let mut seen = if whole || !has_paths(derived) {
             None
         } else {
@@ -189,12 +193,10 @@ impl Runner<'_> {
                         held.push(path);
                     }
                 }
-                if first {
-                    for path in read
-                        .iter()
-                        .filter(|path| !held.iter().any(|held| derive::covers(held, path)))
-                    {
+                for path in resolve_reads(read, seen.as_ref()) {
+                    if !held.iter().chain(&shared).any(|held| derive::covers(held, &path)) {
                         requests.push(row_lock(table, key, RowPart::Path(path.clone()), Mode::Shared));
+                        shared.push(path);
                     }
                 }
             }
@@ -205,7 +207,7 @@ impl Runner<'_> {
                 requests = vec![row_lock(table, key, RowPart::Data, Mode::Exclusive)];
             }
             self.writer.lock(requests).await?;
-            let reads = self.looked_at(read, &held, extent);
+            let reads = self.looked_at(&shared, &held, extent);
             let transaction = &self.context.transaction;
             let locked = transaction
                 .read_locked_to_add(LockedRead {
@@ -227,7 +229,6 @@ impl Runner<'_> {
             changed |= locked.changed;
             put_at = locked.put_at;
             seen = Some(row);
-            first = false;
             if whole {
                 break;
             }
@@ -311,6 +312,17 @@ fn add_lock(table: u32, key: &Key, path: Path, increment: AddIncrement) -> LockR
         mode: Mode::Add,
         add: Some(increment),
     }
+}
+
+/// The paths to lock by S, given the row as it stands.
+fn resolve_reads(read: &[Path], row: Option<&Row>) -> Vec<Path> {
+    derive::resolve_reads(read, |path| match row.map(|row| &row[usize::from(path.column)]) {
+        Some(Datum::Jsonb(document)) => {
+            let steps: Vec<String> = path.steps.iter().map(Step::to_string).collect();
+            document.view().path(&steps).is_some_and(|value| value.is_array())
+        }
+        _ => false,
+    })
 }
 
 /// The paths to lock by X and write, given the row as it stands; additions are not among them.

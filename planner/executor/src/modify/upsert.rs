@@ -5,6 +5,7 @@ use storage::{Datum, Row};
 use txn::{Isolation, Key, Mode, RowPart};
 
 use super::derive::{self, Target};
+use super::footprint::awaits_source;
 use super::index::{self, Entry};
 use super::plan::InsertPlace;
 use super::program::{IndexProgram, TableProgram};
@@ -196,15 +197,18 @@ impl Runner<'_> {
             ));
         }
         let parameters = self.context.parameters.clone();
-        let target = Target {
-            columns: &update.existing,
-            parameters: &parameters,
-        };
+        let target = Target::new(&update.existing, &parameters);
         let mut read = Vec::new();
         if let Some(expr) = &update.predicate {
             read.extend(derive::reads_with(expr, target));
         }
-        let derived = self.derive(&update.assignments, target, &mut read);
+        let mut derived = self.derive(&update.assignments, target, &mut read);
+        if awaits_source(&derived, &update.assignments, &read) {
+            let source = update.excluded.iter();
+            let (ids, values): (Vec<_>, Vec<_>) = source.map(|(at, id)| (*id, excluded[*at as usize].clone())).unzip();
+            let exprs = (&update.assignments[..], &update.predicate);
+            (derived, read) = self.derive_for_source(exprs, &update.existing, (&ids, &values));
+        }
         // Without their amounts, additions are made as plain writes. A row that went on under another key is in nobody's way.
         let found = self.lock_place(key, &derived, &read, false, (&[], None)).await?;
         let Place::Locked { target: locked, .. } = found else {

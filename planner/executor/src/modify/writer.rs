@@ -18,7 +18,7 @@ use storage::key::{KeyOrder, encode_columns};
 use storage::{Action, Datum, Path, PathOp, Row};
 use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowNumber, RowPart, RowWrite};
 
-use super::delta::operations;
+use super::delta::{narrowed, operations};
 use super::foreign_key::ForeignKeyQueue;
 use super::index::{self, Entry};
 use super::program::TableProgram;
@@ -582,6 +582,8 @@ impl<'a> Writer<'a> {
         } else {
             let mut operations = operations(paths, &new);
             self.learn_operations(program, &operations)?;
+            // The old value of a generated column is not read.
+            operations = narrowed(operations, old, |at| !program.table.columns[usize::from(at)].generated);
             operations.extend(additions.iter().map(|(path, increment)| PathOp {
                 path: path.clone(),
                 action: Action::Add(increment.by.clone()),

@@ -30,7 +30,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
 ];
 
 /// An edit's result, or its error with PostgreSQL's detail and hint.
-fn edited(result: Result<Jsonb, EditError>) -> SqlResult<Jsonb> {
+pub(super) fn edited(result: Result<Jsonb, EditError>) -> SqlResult<Jsonb> {
     result.map_err(|error| {
         let code = SqlState(error.sqlstate());
         let mut raised = SqlError::new(code, error.to_string());

@@ -5,7 +5,7 @@
 //!   change     jsonb_set, -, ||, #-, subscript assignment   encode    any SQL value as JSON, text or binary
 //!   construct  to_json, build_object, json_object           populate  JSON back to records
 //!   expand     each, array_elements, object_keys            path      the jsonpath type, its parser and evaluator
-//!   aggregate  json_agg, jsonb_object_agg, …
+//!   aggregate  json_agg, jsonb_object_agg, …                patch     JSON Patch and Merge Patch
 //! ```
 //! json keeps its text, so its functions work on slices of it: order, duplicates and spacing survive. jsonb functions work on
 //! the binary form of `storage::jsonb` and never build a tree of the document.
@@ -17,6 +17,7 @@ pub(super) mod construct;
 pub(super) mod convert;
 mod encode;
 pub(super) mod expand;
+pub(super) mod patch;
 pub mod path;
 pub(super) mod populate;
 mod text;

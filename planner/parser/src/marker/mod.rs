@@ -19,6 +19,7 @@
 //! | `USING (a) AS j` | `USING (a, UsingAlias.j)` |
 //! | `OVER (w EXCLUDE TIES)` | base window `Exclude` |
 //! | `FOR NO KEY UPDATE OF a, b` | `FOR UPDATE OF Lock.a.b` |
+//! | `FOR UPDATE OF a PATH (p)` | `FOR UPDATE OF Lock.a.Subscript(p)` |
 //! | `t AS (…) SEARCH …`, `CYCLE …` | WITH items `SearchDepth`, `SearchBreadth`, `Cycle` after `t` |
 //! | `SET a[1] = …`, `SET a[:2] = …` | target `a.Subscript(1)`, `a.Subscript(Slice(Absent, 2))` |
 //! | `ON CONFLICT (a) WHERE c` | constraint `Conflict(a).Where(c)` |
@@ -94,7 +95,7 @@ pub enum Marker {
     SearchBreadth,
     /// CYCLE
     Cycle,
-    /// A subscript in the target of an assignment.
+    /// A subscript in the target of an assignment, or the paths of a locking clause.
     Subscript,
     /// A slice in such a subscript.
     Slice,

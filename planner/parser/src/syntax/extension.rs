@@ -8,7 +8,7 @@ use sqlparser::tokenizer::Token;
 use crate::lexer::Lexeme;
 
 /// Each tells whether its clause begins at the first of some tokens.
-const EXTENSIONS: &[fn(&[Lexeme]) -> bool] = &[json_table, foreign_key_on_expression];
+const EXTENSIONS: &[fn(&[Lexeme]) -> bool] = &[json_table, foreign_key_on_expression, locked_path];
 
 /// Whether the tokens of one statement use Cambium's own syntax.
 pub(super) fn is_used_by(statement: &[Lexeme]) -> bool {
@@ -33,6 +33,15 @@ fn foreign_key_on_expression(tokens: &[Lexeme]) -> bool {
             && key.word() == Some("key")
             && list.token.token == Token::LParen
             && expression.token.token == Token::LParen)
+}
+
+/// `FOR UPDATE OF t PATH (doc->'a')`, from the strength's last word on.
+fn locked_path(tokens: &[Lexeme]) -> bool {
+    matches!(tokens, [strength, of, _, path, open, ..]
+        if matches!(strength.word(), Some("update" | "share"))
+            && of.word() == Some("of")
+            && path.word() == Some("path")
+            && open.token.token == Token::LParen)
 }
 
 fn is_balanced(statement: &[Lexeme]) -> bool {

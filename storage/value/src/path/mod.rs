@@ -17,6 +17,7 @@
 
 mod apply;
 mod codec;
+mod difference;
 mod overlap;
 mod parts;
 
@@ -26,6 +27,7 @@ pub use apply::take_parts;
 pub use apply::{apply, apply_all};
 pub(crate) use codec::decode_operations_where;
 pub use codec::{decode_operations, encode_operations, read_path, write_path};
+pub use difference::difference;
 pub use overlap::overlaps;
 pub use parts::Parts;
 pub use parts::{Part, StepRef};

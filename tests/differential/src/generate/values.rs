@@ -177,7 +177,11 @@ fn object(g: &Generator, member_percent: u32) -> String {
         format!("\"l\": [{}, {}, {{\"n\": {}}}]", n(), n(), n()),
         format!("\"7\": {}", n()),
     ];
-    let members: Vec<_> = members.into_iter().filter(|_| g.chance(member_percent)).collect();
+    let mut members: Vec<_> = members.into_iter().filter(|_| g.chance(member_percent)).collect();
+    // Of a document this large only the difference is stored when it is written whole.
+    if g.chance(member_percent / 4) {
+        members.push(format!("\"z\": \"{}\"", "z".repeat(1100)));
+    }
     format!("'{{{}}}'", members.join(", "))
 }
 

@@ -119,8 +119,12 @@ impl Binder<'_> {
         if self.catalog.routines.is_empty() || schema == Some(PG_CATALOG) {
             return Cow::Borrowed(built_in);
         }
-        let mut found = built_in.to_vec();
-        for function in self.catalog.routines_named(self.session, schema, name) {
+        let own = self.catalog.routines_named(self.session, schema, name);
+        let mut found = match crate::bind::YIELDING.contains(&name) && !own.is_empty() {
+            true => Vec::new(),
+            false => built_in.to_vec(),
+        };
+        for function in own {
             // The schema that is looked into first hides what has the same arguments in others.
             if !found.iter().any(|known| known.args == function.args) {
                 found.push(function);

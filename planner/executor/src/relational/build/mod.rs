@@ -487,11 +487,18 @@ impl<'a> Builder<'a> {
             };
             match lock.strength {
                 None => plan.pins.push(scan),
-                Some(strength) => plan.locks.push(LockProgram {
-                    scan,
-                    strength,
-                    wait: lock.wait,
-                }),
+                Some(strength) => {
+                    let mut expressions = self.expressions(layout, scope);
+                    let paths = lock.paths.iter();
+                    let paths = paths.map(|path| Ok((path.column.clone(), expressions.programs(&path.steps)?)));
+                    let paths = paths.collect::<SqlResult<_>>()?;
+                    plan.locks.push(LockProgram {
+                        scan,
+                        strength,
+                        wait: lock.wait,
+                        paths,
+                    });
+                }
             }
         }
         Ok(Arc::new(plan))

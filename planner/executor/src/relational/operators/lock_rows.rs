@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use storage::{Datum, Path, Row};
-use txn::{Isolation, Key, LockName, LockRequest, LockWait, LockedRow};
+use txn::{Isolation, Key, LockRequest, LockWait, LockedRow, RowPart};
 
 use crate::bound::{LockWait as WaitClause, RelationRef, RowLockStrength};
 use crate::catalog::IndexSource;
-use crate::eval::Layout;
-use crate::modify::writer::{is_elsewhere, moved_away};
+use crate::eval::{EvalContext, Layout, Program};
+use crate::modify::derive;
+use crate::modify::writer::{is_elsewhere, moved_away, row_lock};
 use crate::relational::batch::Batch;
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::read_locks::{ScanTarget, Wants, row_lock_of};
@@ -49,6 +50,8 @@ pub struct LockProgram {
     pub strength: RowLockStrength,
     /// What to do when it is held.
     pub wait: WaitClause,
+    /// The column and the steps of each locked path; none for the whole row.
+    pub paths: Vec<(String, Vec<Program>)>,
 }
 
 impl RowProgram {
@@ -78,17 +81,33 @@ impl RowProgram {
 }
 
 impl LockProgram {
-    fn request(&self, table: u32, key: &Key) -> LockRequest {
-        let (part, mode) = row_lock_of(self.strength);
-        LockRequest {
-            name: LockName::Row {
-                table,
-                key: key.clone(),
-                part,
-            },
-            mode,
-            add: None,
+    /// The locked paths, in a row of a table.
+    fn paths(&self, table: u32, context: &EvalContext<'_>) -> SqlResult<Vec<Path>> {
+        if self.paths.is_empty() {
+            return Ok(Vec::new());
         }
+        let member = context.session.catalog().filter(|_| table != self.scan.table.id);
+        let member = member.and_then(|catalog| catalog.relations.get(&table).cloned());
+        let relation = member.as_ref().unwrap_or(&self.scan.table);
+        let mut paths = Vec::with_capacity(self.paths.len());
+        for (name, steps) in &self.paths {
+            let found = relation.live_columns().find(|(_, column)| column.name == *name);
+            let (column, _) = found.expect("a partition or child has the columns of its parent");
+            let mut texts = Vec::new();
+            for step in steps {
+                push_steps(&step.eval(&[], context)?, &mut texts)?;
+            }
+            // A negative position has no name of its own, so its array is locked.
+            paths.push(Path::new(column, texts.iter().map_while(|text| derive::step(text))));
+        }
+        Ok(derive::minimal(paths))
+    }
+
+    fn requests(&self, table: u32, key: &Key, paths: &[Path]) -> Vec<LockRequest> {
+        let (whole, mode) = row_lock_of(self.strength);
+        let parts = paths.iter().cloned().map(RowPart::Path);
+        let parts = parts.chain(paths.is_empty().then_some(whole));
+        parts.map(|part| row_lock(table, key, part, mode)).collect()
     }
 
     /// Whether the row's newest state is wanted. KEY SHARE locks only its identity, which no change touches that leaves the
@@ -119,14 +138,39 @@ impl LockProgram {
         }
     }
 
-    fn target(&self, runtime: &Runtime) -> ScanTarget {
-        let (part, mode) = row_lock_of(self.strength);
-        ScanTarget {
+    /// What SERIALIZABLE locks while it looks for the rows. Of several paths it is the first.
+    fn target(&self, runtime: &Runtime, frame: &Frame) -> SqlResult<ScanTarget> {
+        let (whole, mode) = row_lock_of(self.strength);
+        let part = match &self.paths(self.scan.table.id, &runtime.eval_context(frame))?[..] {
+            [] => whole,
+            // The columns of several tables may be in different places.
+            _ if self.scan.table_slot.is_some() => whole,
+            [first, ..] => RowPart::Path(first.clone()),
+        };
+        Ok(ScanTarget {
             row_key: self.scan.row_key,
             wants: Wants::Part(part, mode),
             wait: self.lock_wait(runtime),
+        })
+    }
+}
+
+/// Adds a key, a position or an array of keys to the steps of a path.
+fn push_steps(value: &Datum, steps: &mut Vec<String>) -> SqlResult<()> {
+    match (value, value.as_i64()) {
+        (Datum::Array(array), _) => return array.elements.iter().try_for_each(|key| push_steps(key, steps)),
+        (Datum::Text(key), _) => steps.push(key.to_string()),
+        (_, Some(position)) => steps.push(position.to_string()),
+        _ => {
+            let message = "a step of a locked path must not be null";
+            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         }
     }
+    if steps.len() > storage::path::STEPS_MAX {
+        let message = format!("a locked path may have at most {} steps", storage::path::STEPS_MAX);
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    Ok(())
 }
 
 impl Plan for LockRowsPlan {
@@ -136,7 +180,8 @@ impl Plan for LockRowsPlan {
 
     fn open(self: Arc<Self>, runtime: &Arc<Runtime>, frame: &Frame) -> SqlResult<Box<dyn Operator>> {
         let mut frame = frame.clone();
-        frame.targets = self.locks.iter().map(|lock| lock.target(runtime)).collect();
+        let targets = self.locks.iter().map(|lock| lock.target(runtime, &frame));
+        frame.targets = targets.collect::<SqlResult<_>>()?;
         let input = self.input.clone().open(runtime, &frame)?;
         Ok(Box::new(LockRows {
             plan: self,
@@ -198,7 +243,7 @@ impl LockRows {
             let mut since = None;
             // A row whose key another transaction changed is followed to where it went on.
             let (newest, stored) = loop {
-                let Some(mut newest) = lock.take(&self.runtime, table, &key).await? else {
+                let Some(mut newest) = lock.take(&self.runtime, &self.frame, table, &key).await? else {
                     return Ok(None);
                 };
                 if since.is_some_and(|since| newest.put_at > since) {
@@ -242,11 +287,12 @@ impl LockRows {
 
 impl LockProgram {
     /// Locks what lies under a key and reads it; `None` if it is skipped.
-    async fn take(&self, runtime: &Runtime, table: u32, key: &Key) -> SqlResult<Option<LockedRow>> {
+    async fn take(&self, runtime: &Runtime, frame: &Frame, table: u32, key: &Key) -> SqlResult<Option<LockedRow>> {
+        let locked = self.paths(table, &runtime.eval_context(frame))?;
         let wait = self.lock_wait(runtime);
         let granted = runtime
             .source
-            .lock(vec![self.request(table, key)], wait)
+            .lock(self.requests(table, key, &locked), wait)
             .await
             .map_err(
                 |error| match (self.wait, error.code() == SqlState::LOCK_NOT_AVAILABLE) {
@@ -260,7 +306,11 @@ impl LockProgram {
         if !granted {
             return Ok(None);
         }
-        let paths = self.looks_at();
+        // READ COMMITTED looks again after any change: the query's conditions may read other paths.
+        let paths = match locked.is_empty() || runtime.source.isolation() == Isolation::ReadCommitted {
+            true => self.looks_at(),
+            false => locked,
+        };
         let newest = runtime.source.read_locked(table, key, &paths).await?;
         Ok(Some(newest))
     }

@@ -6,7 +6,7 @@ use crate::generate::schema::Kind;
 use crate::generate::values::{KEY, MEMBER, PATCH, PATH, POSITION, SMALL};
 use crate::generate::{Feature, Generator, feature};
 use crate::history::Effect;
-use crate::template::{choice, list};
+use crate::template::{choice, dialects, list};
 
 pub const FEATURES: &[Feature] = &[
     feature("path_update", 900, update),
@@ -85,7 +85,7 @@ fn member(g: &Generator, old: &str) -> String {
 /// A changed copy of `base`.
 fn edit(g: &Generator, base: &str, old: &str) -> String {
     let flag = g.maybe(25, || format!(", {}", g.pick(&["true", "false"])));
-    match g.index(14) {
+    match g.index(16) {
         0..=3 => format!("jsonb_set({base}, {}, {}{flag})", path(g), member(g, old)),
         4 => format!("jsonb_set(coalesce({base}, '{{}}'), {}, {})", path(g), member(g, old)),
         5 => {
@@ -113,6 +113,20 @@ fn edit(g: &Generator, base: &str, old: &str) -> String {
             "jsonb_set({base}, '{{l}}', coalesce({old} -> 'l', '[]') || {}::jsonb)",
             g.slot(&MEMBER)
         ),
+        13 => format!(
+            "jsonb_set({base}, '{{o}}', {})",
+            edit(g, &format!("({old} -> 'o')"), old)
+        ),
+        14 if base == old => {
+            let kept = format!(
+                "CASE WHEN jsonb_typeof({old}) = 'object' THEN {old} - 's' WHEN {old} IS NOT NULL THEN '{{}}' END"
+            );
+            let number = g.number(0..=9);
+            dialects(
+                &format!("jsonb_merge_patch({old}, '{{\"s\": null, \"n\": {number}}}')"),
+                &format!("({kept} || '{{\"n\": {number}}}')"),
+            )
+        }
         _ => format!("{base} || {}", g.token(&PATCH)),
     }
 }

@@ -10,9 +10,16 @@
 //! the same column. Which paths exactly depends on the document (a missing parent, an array that shifts), so a written
 //! path is *resolved* against the row that was read, and resolved again after the locks were granted.
 
+mod constant;
+mod reads;
+mod writes;
+
 use storage::jsonb::JsonRef;
 use storage::{Datum, Path, Step};
 
+use self::constant::constant;
+pub use self::reads::{TYPE_STEP, reads, reads_with, resolve_reads};
+pub use self::writes::{Writes, writes};
 use crate::bound::visit::{for_each_child, for_each_input, for_each_own_expr};
 use crate::bound::{ColumnId, Expr, ExprKind, Rel, Subscript};
 use crate::types::oid;
@@ -35,7 +42,7 @@ pub enum PathWriteKind {
     SetWithParents,
     /// `#-`, `-`, or an insertion into an array: what follows in an array shifts.
     Shift,
-    /// A member of the top-level object (`||`, `- 'key'`): anything but an object is written as a whole.
+    /// A member of an object (`||`, `- 'key'`, a merge patch): anything but an object on the way is written as a whole.
     Member,
 }
 
@@ -58,27 +65,19 @@ pub struct Target<'a> {
     pub columns: &'a [(u16, ColumnId)],
     /// Parameter values, so that a parameter can be a path step.
     pub parameters: &'a [Datum],
+    /// Other columns whose values are known: those of a row of FROM, or of `excluded`.
+    pub source: &'a [(ColumnId, &'a Datum)],
 }
 
-/// Paths of the target row an expression reads; no path is a prefix of another.
-pub fn reads(expr: &Expr, columns: &[(u16, ColumnId)]) -> Vec<Path> {
-    let mut paths = Vec::new();
-    collect_reads(
-        expr,
+impl<'a> Target<'a> {
+    /// A target without a source row.
+    pub fn new(columns: &'a [(u16, ColumnId)], parameters: &'a [Datum]) -> Target<'a> {
         Target {
             columns,
-            parameters: &[],
-        },
-        &mut paths,
-    );
-    minimal(paths)
-}
-
-/// As [`reads`], with parameter values known.
-pub fn reads_with(expr: &Expr, target: Target<'_>) -> Vec<Path> {
-    let mut paths = Vec::new();
-    collect_reads(expr, target, &mut paths);
-    minimal(paths)
+            parameters,
+            source: &[],
+        }
+    }
 }
 
 /// Sorts paths and drops those below another one.
@@ -100,19 +99,6 @@ pub fn covers(above: &Path, path: &Path) -> bool {
         && above.steps.iter().zip(&path.steps).all(|(a, b)| a.same_name(b))
 }
 
-fn collect_reads(expr: &Expr, target: Target<'_>, paths: &mut Vec<Path>) {
-    if let Some((path, _)) = read_path(expr, target) {
-        paths.push(path);
-        return;
-    }
-    if let ExprKind::Subquery(subquery) = &expr.kind {
-        for_each_read_of_rel(&subquery.rel, target.parameters, &mut |id, steps| {
-            paths.extend(column_path(id, target).map(|path| Path { steps, ..path }));
-        });
-    }
-    for_each_child(expr, &mut |child| collect_reads(child, target, paths));
-}
-
 fn column_path(id: ColumnId, target: Target<'_>) -> Option<Path> {
     let (column, _) = target.columns.iter().find(|(_, known)| *known == id)?;
     Some(Path {
@@ -121,22 +107,9 @@ fn column_path(id: ColumnId, target: Target<'_>) -> Option<Path> {
     })
 }
 
-/// The path of the target row an expression reads, if it is a column or steps into one.
-fn read_path(expr: &Expr, target: Target<'_>) -> Option<(Path, bool)> {
-    let place = place(expr, target.parameters)?;
-    let path = column_path(place.column, target)?;
-    Some((
-        Path {
-            steps: place.steps,
-            ..path
-        },
-        place.is_open,
-    ))
-}
-
 /// The column an expression reads and the steps into it, if it does nothing else.
 pub fn place_of(expr: &Expr, parameters: &[Datum]) -> Option<(ColumnId, Vec<Step>)> {
-    place(expr, parameters).map(|place| (place.column, place.steps))
+    place(expr, Target::new(&[], parameters)).map(|place| (place.column, place.steps))
 }
 
 /// A place inside of a column.
@@ -147,7 +120,7 @@ struct Place {
     is_open: bool,
 }
 
-fn place(expr: &Expr, parameters: &[Datum]) -> Option<Place> {
+fn place(expr: &Expr, target: Target<'_>) -> Option<Place> {
     match &expr.kind {
         ExprKind::Column(column) => Some(Place {
             column: *column,
@@ -162,20 +135,18 @@ fn place(expr: &Expr, parameters: &[Datum]) -> Option<Place> {
                     | "jsonb_array_element"
                     | "jsonb_array_element_text",
                     [_, key],
-                ) => vec![step_text(&constant(key, parameters)?)?],
-                ("jsonb_extract_path" | "jsonb_extract_path_text", [_, path]) => {
-                    text_array(&constant(path, parameters)?)?
-                }
+                ) => vec![step_text(&constant(key, target)?)?],
+                ("jsonb_extract_path" | "jsonb_extract_path_text", [_, path]) => text_array(&constant(path, target)?)?,
                 _ => return None,
             };
-            Some(descend(place(&args[0], parameters)?, &steps))
+            Some(descend(place(&args[0], target)?, &steps))
         }
         ExprKind::Subscript { base, subscripts } if base.ty.oid == oid::JSONB => {
             let steps = subscripts
                 .iter()
-                .map(|subscript| subscript_text(subscript, parameters))
+                .map(|subscript| subscript_text(subscript, target))
                 .collect::<Option<Vec<_>>>()?;
-            Some(descend(place(base, parameters)?, &steps))
+            Some(descend(place(base, target)?, &steps))
         }
         _ => None,
     }
@@ -208,35 +179,13 @@ pub fn is_position(text: &str) -> bool {
 
 /// A constant path argument of a path function, as texts.
 pub fn constant_path(expr: &Expr, parameters: &[Datum]) -> Option<Vec<String>> {
-    text_array(&constant(expr, parameters)?)
+    text_array(&constant(expr, Target::new(&[], parameters))?)
 }
 
-fn subscript_text(subscript: &Subscript, parameters: &[Datum]) -> Option<String> {
+fn subscript_text(subscript: &Subscript, target: Target<'_>) -> Option<String> {
     match subscript {
-        Subscript::Index(index) => step_text(&constant(index, parameters)?),
+        Subscript::Index(index) => step_text(&constant(index, target)?),
         Subscript::Slice(..) => None,
-    }
-}
-
-fn constant(expr: &Expr, parameters: &[Datum]) -> Option<Datum> {
-    match &expr.kind {
-        ExprKind::Literal(datum) => Some(datum.clone()),
-        ExprKind::Parameter(index) => parameters.get(*index).cloned(),
-        // An integer as a step of text.
-        ExprKind::ConvertIo(base) if expr.ty.oid == oid::TEXT => {
-            step_text(&constant(base, parameters)?).map(Datum::text)
-        }
-        // The subscripts of an assignment, gathered.
-        ExprKind::Array {
-            elements,
-            nested: false,
-        } => {
-            let steps = elements
-                .iter()
-                .map(|element| step_text(&constant(element, parameters)?).map(Datum::text));
-            Some(Datum::array(oid::TEXT, steps.collect::<Option<Vec<_>>>()?))
-        }
-        _ => None,
     }
 }
 
@@ -255,87 +204,6 @@ fn text_array(datum: &Datum) -> Option<Vec<String>> {
         .iter()
         .map(|element| element.as_str().map(str::to_string))
         .collect()
-}
-
-/// The paths of its column an assignment writes, and the expressions it computes with; `None` if it writes all of it.
-pub fn writes<'e>(column: u16, value: &'e Expr, target: Target<'_>) -> Option<(Vec<PathWrite>, Vec<&'e Expr>)> {
-    let mut paths = Vec::new();
-    let mut inputs = Vec::new();
-    collect_writes(column, value, target, &mut paths, &mut inputs)?;
-    (!paths.is_empty()).then_some((paths, inputs))
-}
-
-fn collect_writes<'e>(
-    column: u16,
-    value: &'e Expr,
-    target: Target<'_>,
-    paths: &mut Vec<PathWrite>,
-    inputs: &mut Vec<&'e Expr>,
-) -> Option<()> {
-    if value.ty.oid != oid::JSONB {
-        return None;
-    }
-    if let ExprKind::Column(id) = &value.kind {
-        return column_path(*id, target)
-            .filter(|path| path.column == column)
-            .map(|_| ());
-    }
-    let ExprKind::Call { function, args } = &value.kind else {
-        return None;
-    };
-    collect_writes(column, args.first()?, target, paths, inputs)?;
-    let mut push = |steps: Vec<String>, kind| {
-        // The empty path means the whole document.
-        (!steps.is_empty()).then(|| paths.push(PathWrite { steps, kind }))
-    };
-    match (function.name, &args[1..]) {
-        ("jsonb_set", [path, new, rest @ ..]) => {
-            push(text_array(&constant(path, target.parameters)?)?, PathWriteKind::Set)?;
-            inputs.push(new);
-            inputs.extend(rest);
-        }
-        ("jsonb_subscript_set", [path, new, ..]) => {
-            push(
-                text_array(&constant(path, target.parameters)?)?,
-                PathWriteKind::SetWithParents,
-            )?;
-            inputs.push(new);
-        }
-        ("jsonb_insert", [path, new, rest @ ..]) => {
-            push(text_array(&constant(path, target.parameters)?)?, PathWriteKind::Shift)?;
-            inputs.push(new);
-            inputs.extend(rest);
-        }
-        ("jsonb_delete_path", [path]) => push(text_array(&constant(path, target.parameters)?)?, PathWriteKind::Shift)?,
-        ("jsonb_delete", [key]) => match constant(key, target.parameters)? {
-            Datum::Text(key) => push(vec![key.to_string()], PathWriteKind::Member)?,
-            keys @ Datum::Array(_) => {
-                let keys = text_array(&keys)?;
-                // Without a key nothing is written, but what kind of value this is asked of decides whether that is an error.
-                if keys.is_empty() {
-                    return None;
-                }
-                for key in keys {
-                    push(vec![key], PathWriteKind::Member)?;
-                }
-            }
-            _ => return None,
-        },
-        ("jsonb_concat", [object]) => {
-            let Datum::Jsonb(object) = constant(object, target.parameters)? else {
-                return None;
-            };
-            // The empty object names no member under whose lock it would be seen that an array takes it as an element.
-            if !object.view().is_object() || object.view().is_empty() {
-                return None;
-            }
-            for (key, _) in object.view().members() {
-                push(vec![key.to_string()], PathWriteKind::Member)?;
-            }
-        }
-        _ => return None,
-    }
-    Some(())
 }
 
 /// The path to lock and write for a derived write, given the document as it stands: the topmost parent it creates, the
