@@ -8,6 +8,8 @@
 //!   peers       what sessions of different nodes have to do with each other
 //!   server      listeners, TLS, HTTP pages, shutdown
 //!   console     the web console: its files, logins, SQL sessions over HTTP
+//!   api         the document API on the HTTP port
+//!   transfer    `cambium import` and `cambium export`
 //!   orders      what people tell the cluster, in SQL or over HTTP
 //!   tools       subcommands that start no server: certificates, orders to a cluster
 //!   backup      `cambium backup` and `cambium restore`, and the routes that serve a backup
@@ -16,6 +18,7 @@
 // As in the planner: a connection's future nests down to the shards.
 #![recursion_limit = "256"]
 
+pub mod api;
 pub mod backup;
 pub mod connection;
 pub mod console;
@@ -24,6 +27,7 @@ pub mod peers;
 pub mod server;
 pub mod session;
 pub mod tools;
+pub mod transfer;
 pub mod wire;
 
 pub use frontend_codec::copy;

@@ -35,6 +35,8 @@ fn start() -> anyhow::Result<()> {
         | Command::Recover(_)
         | Command::Backup(_)
         | Command::Restore(_)
+        | Command::Import(_)
+        | Command::Export(_)
         | Command::Node(_)
         | Command::Shard(_)
         | Command::Cert(_)
@@ -54,6 +56,8 @@ fn start() -> anyhow::Result<()> {
             Command::Recover(options) => frontend::tools::recover::run(&options).await,
             Command::Backup(backup) => backup.run(),
             Command::Restore(restore) => restore.run(),
+            Command::Import(import) => Box::pin(import.run()).await,
+            Command::Export(export) => Box::pin(export.run()).await,
             Command::Check(check) => frontend::server::check(check).await,
             Command::Node(tool) => frontend::tools::node::run(&tool).await,
             Command::Shard(tool) => frontend::tools::shard::run(&tool).await,

@@ -26,7 +26,7 @@ mod files;
 mod inspect;
 mod manifest;
 mod options;
-mod progress;
+pub(crate) mod progress;
 mod remote;
 mod restore;
 pub(crate) mod routes;

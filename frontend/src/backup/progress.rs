@@ -3,7 +3,7 @@
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// Returns a bar that disappears when it is dropped.
-pub(super) fn bar(label: &'static str, length: u64) -> ProgressBar {
+pub(crate) fn bar(label: &'static str, length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{prefix} [{wide_bar}] {percent:>3}% {eta} left {msg}");
     let style = style.expect("the template is valid").progress_chars("=> ");
     let bar = ProgressBar::new(length).with_style(style).with_prefix(label);

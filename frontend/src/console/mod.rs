@@ -16,7 +16,7 @@
 mod answer;
 mod assets;
 mod logins;
-mod origin;
+pub(crate) mod origin;
 mod refusal;
 mod routes;
 mod session;

@@ -59,7 +59,7 @@ pub(super) async fn require_same_origin(request: Request, next: Next) -> Result<
 
 /// Whether the browser asked for a loopback address. A login without a password needs this besides a loopback peer,
 /// which may also be a page of another site whose name was made to resolve to loopback.
-pub(super) fn is_local_host(headers: &HeaderMap) -> bool {
+pub(crate) fn is_local_host(headers: &HeaderMap) -> bool {
     host(headers).is_some_and(|host| {
         let address = host.host().trim_matches(['[', ']']).parse::<IpAddr>();
         host.host().eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())

@@ -21,8 +21,8 @@ use super::credentials::{self, Login, PROXY_HEADERS};
 use super::http::Pages;
 
 /// What browsers add to the requests of web pages. Where a page only looks, it has no origin.
-const BROWSER_HEADERS: [&str; 2] = ["origin", "sec-fetch-site"];
-const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"Cambium\", charset=\"UTF-8\"");
+pub(crate) const BROWSER_HEADERS: [&str; 2] = ["origin", "sec-fetch-site"];
+pub(crate) const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"Cambium\", charset=\"UTF-8\"");
 
 /// Middleware that lets a request pass or answers it with 401, 403 or 503.
 pub(super) async fn authorize(
@@ -89,7 +89,7 @@ async fn log_in(pages: &Pages, peer: SocketAddr, headers: &HeaderMap) -> Result<
 }
 
 /// Reads `Basic base64(user:password)` (RFC 7617).
-fn basic_credentials(value: &HeaderValue) -> Option<(String, String)> {
+pub(crate) fn basic_credentials(value: &HeaderValue) -> Option<(String, String)> {
     let (scheme, encoded) = value.to_str().ok()?.split_once(' ')?;
     let decoded = STANDARD.decode(encoded.trim()).ok();
     let text = String::from_utf8(decoded.filter(|_| scheme.eq_ignore_ascii_case("basic"))?).ok()?;

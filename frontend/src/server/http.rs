@@ -131,6 +131,7 @@ fn router(pages: Pages) -> Router {
     Router::new()
         .merge(super::admin::router().route_layer(guard))
         .merge(crate::console::router(&pages))
+        .merge(crate::api::router(&pages))
         .layer(middleware::from_fn_with_state(sessions.clone(), on_session_threads))
         .route("/health", get(health))
         .route(

@@ -2,7 +2,7 @@
 
 pub mod access;
 pub mod admin;
-mod authorize;
+pub(crate) mod authorize;
 mod auto_analyze;
 mod bounds;
 pub mod credentials;

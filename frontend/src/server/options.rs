@@ -13,6 +13,7 @@ use crate::tools::cert::Cert;
 use crate::tools::node::NodeTool;
 use crate::tools::recover::{DataDirectory, Recover};
 use crate::tools::shard::ShardTool;
+use crate::transfer::{Export, Import};
 
 /// Command line of `cambium`.
 #[derive(Debug, Parser)]
@@ -40,6 +41,10 @@ pub enum Command {
     Backup(Backup),
     /// Makes the data directory of a new cluster from backups.
     Restore(Restore),
+    /// Creates or fills a table from a JSON, JSON Lines or CSV file, in one transaction.
+    Import(Import),
+    /// Writes a table to a JSON, JSON Lines or CSV file.
+    Export(Export),
     /// Lists the nodes of a cluster, and tells them what to be.
     #[command(subcommand)]
     Node(NodeTool),
@@ -195,6 +200,8 @@ impl Options {
             | Command::Recover(_)
             | Command::Backup(_)
             | Command::Restore(_)
+            | Command::Import(_)
+            | Command::Export(_)
             | Command::Node(_)
             | Command::Shard(_)
             | Command::Cert(_)

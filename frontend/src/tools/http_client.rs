@@ -29,7 +29,7 @@ use crate::server::secrets;
 
 /// How long an answer may take.
 const TIMEOUT: Duration = Duration::from_secs(20);
-const PASSWORD_VARIABLE: &str = "CAMBIUM_PASSWORD";
+pub(crate) const PASSWORD_VARIABLE: &str = "CAMBIUM_PASSWORD";
 
 /// Whom to ask.
 #[derive(Debug, Args)]
@@ -148,7 +148,7 @@ where
     Ok((status, answer.into_body().collect().await?.to_bytes()))
 }
 
-fn connector(file: &Path) -> Result<TlsConnector> {
+pub(crate) fn connector(file: &Path) -> Result<TlsConnector> {
     let unusable = || format!("--tls-ca {}: expected PEM certificates", file.display());
     let listed: Result<Vec<_>, _> = CertificateDer::pem_file_iter(file).with_context(unusable)?.collect();
     let listed = listed.with_context(unusable)?;

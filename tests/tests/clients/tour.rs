@@ -80,8 +80,15 @@ fn the_tour_prints_the_documented_results_and_survives_a_kill() -> Result<()> {
     // The page's command for JSON Lines keeps quotes, commas and backslashes.
     let line = r#"{"id": "fan-2", "site": "shed \"B\", north"}"#;
     fs::write(folder.join("devices.jsonl"), format!("{line}\n"))?;
-    let copy = blocks(PAGE, "psql").concat();
-    psql(&server, folder, &["-c", "SET search_path = cambium_tour", "-c", &copy])?;
+    let import = blocks(PAGE, "sh")
+        .into_iter()
+        .find_map(|it| it.strip_prefix("cambium "));
+    let status = Command::new(tests::binary()?)
+        .args(import.context("the page has no import")?.split(' '))
+        .args(["--sql", &format!("127.0.0.1:{}", server.port())])
+        .current_dir(folder)
+        .status()?;
+    ensure!(status.success(), "the import failed");
 
     server.kill()?;
     let server = Server::start(&data)?;
