@@ -25,7 +25,7 @@ HANG_SECONDS = 3600
 CORES = min(len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 2, 8)
 # Always the whole workspace: a single package would have its dependencies built again, with other features.
 WORKSPACE = ["--workspace", "--locked", "--offline"]
-SUITES = ["own", "cluster", "sqlite", "json", "jsonpath", "datafusion", "risingwave", "isolation", "regress"]
+SUITES = ["own", "cluster", "sqlite", "json", "jsonpath", "rfc9535", "datafusion", "risingwave", "isolation", "regress"]
 # Jobs with clusters, in the order in which they start.
 CLUSTERS = ["tests/soak", "tests/cluster", "txn", "consensus", "frontend/sessions", "suite isolation", "suite cluster", "console"]
 # Long jobs start first, so that the last ones to end are short.

@@ -11,6 +11,7 @@ select id from orders where id = 5 or customer = 77 order by id; -- OR over two 
 select id from orders where coupon is null order by id; -- IS NULL
 select id from customer where email like 'user4711%' order by id; -- LIKE prefix
 select id from orders where doc->>'ref' = md5('4711'); -- expression index
+select id from orders where doc @> '{"tags": ["u4711"]}' order by id; -- containment
 select o.id, p.title, l.qty from customer c join orders o on o.customer = c.id join line l on l.order_id = o.id join product p on p.id = l.product where c.email = 'user77@example.com' order by 1, 2; -- four tables from one row
 select o.id, c.name from orders o join customer c on c.id = o.customer order by o.created desc limit 20; -- page with a join
 select id from orders where customer in (select id from customer where lower(name) = left(md5('9'), 10)) order by 1; -- IN subquery

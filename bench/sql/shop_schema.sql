@@ -22,4 +22,5 @@ create index on orders (coupon);
 create index on orders ((doc->>'ref'));
 create index on line (product);
 create index on product (category);
+create index on orders using gin (doc jsonb_path_ops);
 vacuum analyze;

@@ -20,7 +20,8 @@ struct Row {
 }
 
 impl Report {
-    /// Adds the pairs (PostgreSQL, Cambium) of one workload. `least` is the ratio that is asked for, if any.
+    /// Adds the pairs (peer, Cambium) of one workload. The peer is PostgreSQL 15 unless the name says otherwise.
+    /// `least` is the ratio that is asked for, if any.
     pub fn pairs(
         &mut self,
         name: &str,
@@ -47,9 +48,8 @@ impl Report {
 
     /// The table, as Markdown.
     pub fn table(&self) -> String {
-        let mut text = String::from(
-            "| workload | unit | PostgreSQL 15 | Cambium | ratio | at least |\n|---|---|---:|---:|---:|---:|\n",
-        );
+        let mut text =
+            String::from("| workload | unit | peer | Cambium | ratio | at least |\n|---|---|---:|---:|---:|---:|\n");
         for row in &self.rows {
             let _ = writeln!(text, "{}", row.line());
         }

@@ -47,18 +47,21 @@ impl Version {
     pub const V14: Version = Version(14);
     /// Adds shard keys and statistics of JSON paths. Format 10.
     pub const V15: Version = Version(15);
+    /// Adds GIN and HNSW indexes, constraints on paths, SQL/JSON and vectors. Format 11.
+    pub const V16: Version = Version(16);
 
     /// The oldest version that this binary runs.
     pub const OLDEST: Version = Version::V13;
     /// The newest version that this binary runs.
-    pub const NEWEST: Version = Version::V15;
+    pub const NEWEST: Version = Version::V16;
 
     /// The format of a data directory that may hold what this version writes.
     pub fn format(self) -> u32 {
         match self.0 {
             ..=13 => 8,
             14 => 9,
-            15.. => 10,
+            15 => 10,
+            16.. => 11,
         }
     }
 }

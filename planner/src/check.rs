@@ -181,7 +181,7 @@ async fn check_table(
         outer: &[],
     };
     let constraints = RowConstraints::new(catalog, &session, program, &mut checked.left_out)?;
-    let mut expected = vec![Entries::default(); program.indexes.len()];
+    let mut expected = vec![Entries::default(); program.indexes.len() + program.inverted.len()];
     let mut rows = source.rows(table.id);
     while let Some(batch) = rows.next().await {
         for (key, mut row) in batch? {
@@ -199,10 +199,25 @@ async fn check_table(
                     entries.add(&entry.value, &key);
                 }
             }
+            for (entries, index) in expected[program.indexes.len()..].iter_mut().zip(&program.inverted) {
+                planner_executor::inverted::terms::change(index, (None, Some(&row)), &context, &mut |value, _| {
+                    entries.add(&value, &key);
+                    Ok(())
+                })?;
+            }
         }
     }
-    for (expected, index) in expected.into_iter().zip(&program.indexes) {
+    for (expected, index) in expected
+        .into_iter()
+        .zip(program.indexes.iter().chain(&program.inverted))
+    {
         let index = &index.index;
+        if index.is_building {
+            checked
+                .left_out
+                .push(format!("index \"{}\" is not compared: it is not valid", index.name));
+            continue;
+        }
         let Some(mut entries) = source.entries(table.id, index) else {
             checked.left_out.push(format!(
                 "unique index \"{}\" of table \"{}\" is not compared: some of its entries or rows are on such shards",

@@ -26,7 +26,8 @@ mod tests;
 
 pub use bulk::{LoadTarget, LoadedRows, RowNumber, Sorted, Sorter};
 pub use cluster::join as network;
-pub use consensus::{Service, ServiceId, Timing, Transport, TransportError, Version, threads};
+pub use consensus::{NodeId, Service, ServiceId, Timing, Transport, TransportError, Version, threads};
+pub use coordinator::column_feed::{ColumnFeed, ColumnValue};
 pub use coordinator::live::NameLocks;
 pub use coordinator::reading::LockedRead;
 pub use coordinator::rehearsal::{CommitPlan, Rehearsal, RehearsedLock};

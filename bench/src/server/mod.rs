@@ -2,6 +2,7 @@
 //! Each runs alone, or as three that replicate.
 
 mod cambium;
+pub mod mongodb;
 mod postgres;
 
 use std::path::{Path, PathBuf};
@@ -65,6 +66,14 @@ impl Server {
         }
     }
 
+    /// Starts PostgreSQL 17 with pgvector.
+    ///
+    /// # Errors
+    /// If it is not installed or does not become ready.
+    pub fn start_with_pgvector(data: &Path) -> Result<Server> {
+        postgres::start_with_pgvector(data)
+    }
+
     /// Starts Cambium with a memory budget.
     ///
     /// # Errors
@@ -124,15 +133,21 @@ impl Server {
     /// # Errors
     /// If it has ended.
     pub fn peak_mebibytes(&self) -> Result<u64> {
+        self.mebibytes("VmHWM:")
+    }
+
+    /// The memory that the first process holds, without files, in MiB.
+    ///
+    /// # Errors
+    /// If it has ended.
+    pub fn held_mebibytes(&self) -> Result<u64> {
+        self.mebibytes("RssAnon:")
+    }
+
+    fn mebibytes(&self, label: &str) -> Result<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.processes[0].id()))?;
-        let peak = |line: &str| {
-            line.strip_prefix("VmHWM:")?
-                .split_whitespace()
-                .next()?
-                .parse::<u64>()
-                .ok()
-        };
-        Ok(status.lines().find_map(peak).context("the server has ended")? >> 10)
+        let size = |line: &str| line.strip_prefix(label)?.split_whitespace().next()?.parse::<u64>().ok();
+        Ok(status.lines().find_map(size).context("the server has ended")? >> 10)
     }
 
     /// The sum of one of Cambium's counters over all nodes.
@@ -219,6 +234,14 @@ pub fn postgres_program(name: &str) -> Result<PathBuf> {
         .map(|folder| folder.join(name))
         .find(|path| path.exists())
         .with_context(|| format!("{name} of PostgreSQL 15 is not installed"))
+}
+
+/// A program of a peer that `scripts/bench` installs.
+fn peer_program(peer: &str, name: &str) -> Result<PathBuf> {
+    let peers = std::env::var_os("CAMBIUM_PEERS").context("CAMBIUM_PEERS is not set: run scripts/bench")?;
+    let path = Path::new(&peers).join(peer).join("bin").join(name);
+    path.canonicalize()
+        .with_context(|| format!("{} is not installed", path.display()))
 }
 
 fn slow_down(command: &mut Command, shim: Option<&Shim>) {

@@ -7,17 +7,18 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use super::{Server, Shim, Side, free_port, postgres_program, slow_down};
+use super::{Server, Shim, Side, free_port, peer_program, postgres_program, slow_down};
 
-/// Who PostgreSQL runs as. It refuses to run as root; the account of the Debian package is used then.
+/// Who PostgreSQL runs as, and the peer whose programs it runs if not those of version 15. It refuses to run as root; the account
+/// of the Debian package is used then.
 #[derive(Clone, Copy)]
-struct Account(Option<(u32, u32)>);
+struct Account(Option<(u32, u32)>, Option<&'static str>);
 
 impl Account {
-    fn find() -> Result<Account> {
+    fn find(peer: Option<&'static str>) -> Result<Account> {
         // SAFETY: reads the process's own identity.
         if unsafe { libc::geteuid() } != 0 {
-            return Ok(Account(None));
+            return Ok(Account(None, peer));
         }
         let accounts = std::fs::read_to_string("/etc/passwd")?;
         let fields = accounts
@@ -25,12 +26,15 @@ impl Account {
             .map(|line| line.split(':').collect::<Vec<_>>())
             .find(|fields| fields.first() == Some(&"postgres") && fields.len() > 3)
             .context("there is no account postgres")?;
-        Ok(Account(Some((fields[2].parse()?, fields[3].parse()?))))
+        Ok(Account(Some((fields[2].parse()?, fields[3].parse()?)), peer))
     }
 
     /// One of PostgreSQL's programs, to be run by it.
     fn program(self, name: &str) -> Result<Command> {
-        let mut command = Command::new(postgres_program(name)?);
+        let mut command = Command::new(
+            self.1
+                .map_or_else(|| postgres_program(name), |peer| peer_program(peer, name))?,
+        );
         if let Some((user, group)) = self.0 {
             command.uid(user).gid(group);
         }
@@ -49,7 +53,14 @@ impl Account {
 }
 
 pub(super) fn start(data: &Path, shim: Option<&Shim>) -> Result<Server> {
-    let account = Account::find()?;
+    start_as(Account::find(None)?, data, shim)
+}
+
+pub(super) fn start_with_pgvector(data: &Path) -> Result<Server> {
+    start_as(Account::find(Some("pgvector"))?, data, None)
+}
+
+fn start_as(account: Account, data: &Path, shim: Option<&Shim>) -> Result<Server> {
     let directory = data.join("postgres");
     account.directory(&directory)?;
     let mut initdb = account.program("initdb")?;
@@ -74,7 +85,7 @@ pub(super) fn start(data: &Path, shim: Option<&Shim>) -> Result<Server> {
 
 /// A commit waits until one of the two replicas has applied it, as one of Raft's two followers is waited for.
 pub(super) fn start_replicated(data: &Path) -> Result<Server> {
-    let account = Account::find()?;
+    let account = Account::find(None)?;
     let mut server = start(data, None)?;
     for replica in ["replica1", "replica2"] {
         let directory = data.join(replica);

@@ -2,6 +2,7 @@
 
 mod backup;
 mod cluster;
+mod containment;
 mod documents;
 mod locks;
 mod orders;
@@ -13,6 +14,7 @@ mod summary;
 mod sysbench;
 mod tenfold;
 mod tpch;
+mod vectors;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -59,7 +61,7 @@ impl Plan {
 struct Pair {
     postgres: Server,
     cambium: Server,
-    _data: tempfile::TempDir,
+    data: tempfile::TempDir,
 }
 
 impl Pair {
@@ -71,7 +73,7 @@ impl Pair {
         Ok(Pair {
             postgres: Server::start(Side::Postgres, data.path(), &plan.binary, shim.as_ref())?,
             cambium: Server::start(Side::Cambium, data.path(), &plan.binary, shim.as_ref())?,
-            _data: data,
+            data,
         })
     }
 
@@ -81,7 +83,7 @@ impl Pair {
         Ok(Pair {
             postgres: Server::start_primary(data.path())?,
             cambium: Server::start_cluster(data.path(), &plan.binary, shards)?,
-            _data: data,
+            data,
         })
     }
 
@@ -175,11 +177,13 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 17] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 19] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
         ("scan", scan::run),
+        ("containment", containment::run),
+        ("vectors", vectors::run),
         ("shop", shop::run),
         ("tpch", tpch::run),
         ("tenfold", tenfold::run),

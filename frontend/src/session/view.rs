@@ -261,7 +261,18 @@ impl SessionFacts for Shared {
                     (kind == oid::REGTYPE).then_some(user.id)
                 };
                 let index = || catalog.index(self, schema.as_deref(), &name).map(|(_, index)| index.id);
-                relation.or_else(|| if kind == oid::REGCLASS { index() } else { user() })
+                let vector = || {
+                    catalog
+                        .is_vector_type(self, schema.as_deref(), &name)
+                        .then_some(oid::VECTOR)
+                };
+                relation.or_else(|| {
+                    if kind == oid::REGCLASS {
+                        index()
+                    } else {
+                        user().or_else(vector)
+                    }
+                })
             }
             oid::REGNAMESPACE => catalog.schema_of(self, &name).map(|schema| schema.id),
             oid::REGROLE => catalog.role(&name).map(|role| role.id),
@@ -272,6 +283,7 @@ impl SessionFacts for Shared {
     fn object_name(&self, kind: u32, oid: u32) -> Option<String> {
         let catalog = self.catalog.lock().clone();
         let name = match kind {
+            oid::REGTYPE if oid == oid::VECTOR => Some(catalog.vector_name(self, "vector")),
             oid::REGTYPE if catalog.types.contains_key(&oid) => self.user_type_name(&catalog, oid),
             oid::REGCLASS | oid::REGTYPE => self.relation_name(&catalog, oid),
             oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_ident(&schema.name)),

@@ -51,7 +51,7 @@ fn is_immutable_conversion(source: u32, target: u32) -> bool {
 }
 
 /// Whether a type's text form is independent of settings and of the catalog.
-fn has_fixed_output(ty: u32) -> bool {
+pub(crate) fn has_fixed_output(ty: u32) -> bool {
     let is_formatted = matches!(ty, oid::DATE | oid::TIMESTAMP | oid::TIMESTAMPTZ | oid::INTERVAL);
     let is_container = types::is_row(ty) || types::element_of(ty).is_some();
     !(is_formatted || is_container || types::reg::is_reg(ty) || types::user::is_enum(ty))

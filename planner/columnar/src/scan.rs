@@ -87,7 +87,9 @@ fn ranges<'p>(
     }
     Ok(match plan.access.targets(&plan.table, &runtime.eval_context(frame))? {
         Target::Ranges(ranges) => Some((plan, ranges)),
-        Target::Nothing | Target::Keys(_) | Target::IndexRanges { .. } | Target::Union(_) => None,
+        Target::Nothing | Target::Keys(_) | Target::IndexRanges { .. } | Target::Inverted { .. } | Target::Union(_) => {
+            None
+        }
     })
 }
 

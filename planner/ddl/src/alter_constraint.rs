@@ -231,6 +231,10 @@ impl Ddl<'_> {
             let message = format!("index \"{name}\" is already associated with a constraint");
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         }
+        if index.is_building {
+            let message = format!("index \"{name}\" is not valid");
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
         let message = if !index.unique {
             format!("\"{name}\" is not a unique index")
         } else if column_positions(index).len() < index.keys.len() {

@@ -10,7 +10,6 @@ use txn::RowWrite;
 
 use super::Ddl;
 use super::alter_table::column_at;
-use super::create_index::check_key_type;
 use super::create_table::check_column_type;
 use super::identity::check_identity_type;
 use super::known_paths::forget_column;
@@ -238,7 +237,7 @@ impl Ddl<'_> {
                     IndexSource::Column(at) => table.columns[usize::from(*at)].ty,
                     IndexSource::Expression(text) => self.expression_over(table, text, Purpose::Index)?.expr.ty,
                 };
-                check_key_type(key.ty)?;
+                super::index_method::check_key(index.method, key)?;
             }
             self.check_index_immutable(table, index)?;
             stale.push(index.clone());

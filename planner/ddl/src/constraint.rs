@@ -1,22 +1,28 @@
 //! New constraints of a table: keys with their indexes, checks and foreign keys.
 
 use sqlparser::ast::Ident;
+use storage::{Datum, Jsonb};
 use txn::Mode;
 
 use super::Ddl;
-use super::create_index::check_key_type;
+use super::index_method::check_key_type;
 use super::inherit_rules::check_no_inherit;
+use super::key_parts::{columns_among, label_of, places_in_key};
 use super::names::{fold, ident_position};
-use super::references::{check_actions, check_comparable, places_in_key};
+use super::references::{check_actions, check_comparable};
 use super::storage_parameters::{self, Holder};
 use crate::bind::Purpose;
+use crate::bound::visit::for_each_expr;
+use crate::bound::{Expr, ExprKind};
 use crate::catalog::{
     Constraint, ConstraintKind, Deferral, Index, IndexKey, IndexSource, Origin, ReferentialAction, Relation,
     RelationKind, acl,
 };
+use crate::eval::SessionView;
 use crate::modify::derive;
-use crate::parse::ddl::{self, CheckConstraint, ForeignKeyConstraint, KeyConstraint, TableConstraint};
-use crate::{SqlError, SqlResult, SqlState};
+use crate::parse::ddl::{self, CheckConstraint, ForeignKeyConstraint, KeyConstraint, KeyPart, TableConstraint};
+use crate::types::function::{Body, CallContext, CallTypes};
+use crate::{SqlError, SqlResult, SqlState, Type};
 
 impl Ddl<'_> {
     /// Adds constraints: the primary key first, then unique ones, checks and foreign keys, as PostgreSQL names them.
@@ -44,8 +50,12 @@ impl Ddl<'_> {
 
     async fn add_primary_key(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
         storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
-        check_no_primary_key(table).map_err(|error| error.at(constraint.columns.first().and_then(ident_position)))?;
-        let positions = self.key_columns(table, &constraint.columns)?;
+        let columns = columns_among(&constraint.columns);
+        if columns.len() < constraint.columns.len() {
+            return Err(SqlError::unsupported("a primary key on an expression"));
+        }
+        check_no_primary_key(table).map_err(|error| error.at(columns.first().and_then(ident_position)))?;
+        let positions = self.key_columns(table, &columns)?;
         check_distinct(table, &positions, "primary key")?;
         for position in &positions {
             table.columns[*position as usize].not_null = true;
@@ -54,9 +64,8 @@ impl Ddl<'_> {
         let include = self.key_columns(table, &constraint.include)?;
         let deferral = deferral_of(constraint.deferral);
         let is_key = deferral == Deferral::Never;
-        let index = self
-            .add_index(table, &name, &positions, is_key, true, false, include)
-            .await?;
+        let (keys, _) = self.unique_keys(table, &constraint.columns)?;
+        let index = self.add_index(table, &name, keys, is_key, false, include).await?;
         mark_deferrable(table, index, deferral);
         table.constraints.push(Constraint {
             id: self.allocate_oid().await?,
@@ -72,21 +81,14 @@ impl Ddl<'_> {
 
     async fn add_unique(&self, table: &mut Relation, constraint: &KeyConstraint) -> SqlResult<()> {
         storage_parameters::check(Holder::BtreeIndex, &constraint.parameters)?;
-        let positions = self.key_columns(table, &constraint.columns)?;
+        let positions = self.key_columns(table, &columns_among(&constraint.columns))?;
         check_distinct(table, &positions, "unique")?;
-        let names: Vec<String> = constraint.columns.iter().chain(&constraint.include).map(fold).collect();
+        let (keys, mut names) = self.unique_keys(table, &constraint.columns)?;
+        names.extend(constraint.include.iter().map(fold));
         let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &names.join("_"), "key")?;
         let include = self.key_columns(table, &constraint.include)?;
         let index = self
-            .add_index(
-                table,
-                &name,
-                &positions,
-                false,
-                true,
-                constraint.nulls_not_distinct,
-                include,
-            )
+            .add_index(table, &name, keys, false, constraint.nulls_not_distinct, include)
             .await?;
         let deferral = deferral_of(constraint.deferral);
         mark_deferrable(table, index, deferral);
@@ -112,6 +114,7 @@ impl Ddl<'_> {
                 .map(|path| path.column)
                 .collect();
             used.dedup();
+            check_schemas(&bound.expr, &*self.context.session)?;
             used
         };
         let second = match used.as_slice() {
@@ -136,12 +139,13 @@ impl Ddl<'_> {
     }
 
     async fn add_foreign_key(&self, table: &mut Relation, constraint: &ForeignKeyConstraint) -> SqlResult<()> {
-        let positions = self.referencing_columns(table, &constraint.columns)?;
+        let parts = self.referencing_parts(table, &constraint.columns)?;
         let set_on_delete = places_in_key(
             table,
-            &positions,
-            &self.referencing_columns(table, &constraint.set_on_delete)?,
+            &parts,
+            &self.referencing_parts(table, &constraint.set_on_delete)?,
         )?;
+        let positions: Vec<u16> = parts.iter().map(|(at, _)| *at).collect();
         let own_name = super::names::parts(&constraint.table)?;
         let is_self = own_name.last() == Some(&table.name) && self.find(&constraint.table).is_err();
         let parent = if is_self {
@@ -224,10 +228,12 @@ impl Ddl<'_> {
                 ),
             ));
         }
-        let columns: Vec<String> = constraint.columns.iter().map(fold).collect();
+        let columns: Vec<String> = parts.iter().map(|part| label_of(table, part)).collect();
+        let has_paths = parts.iter().any(|(_, path)| path.is_some());
         let name = self.constraint_name(table, constraint.name.as_ref().map(fold), &columns.join("_"), "fkey")?;
         let kind = ConstraintKind::Foreign {
             columns: positions,
+            key_paths: parts.into_iter().filter(|_| has_paths).map(|(_, path)| path).collect(),
             table: parent.id,
             referenced,
             on_delete: referential_action(constraint.on_delete),
@@ -247,12 +253,6 @@ impl Ddl<'_> {
             origin: Origin::default(),
         });
         Ok(())
-    }
-
-    fn referencing_columns(&self, table: &Relation, names: &[Ident]) -> SqlResult<Vec<u16>> {
-        self.key_columns(table, names).map_err(|error| {
-            error.with_message(|message| message.replace("named in key", "referenced in foreign key constraint"))
-        })
     }
 
     fn referenced_columns(&self, parent: &Relation, constraint: &ForeignKeyConstraint) -> SqlResult<Vec<u16>> {
@@ -276,7 +276,7 @@ impl Ddl<'_> {
     }
 
     /// Positions of key columns by name, or 42703 as constraints say it.
-    fn key_columns(&self, table: &Relation, names: &[Ident]) -> SqlResult<Vec<u16>> {
+    pub(super) fn key_columns(&self, table: &Relation, names: &[Ident]) -> SqlResult<Vec<u16>> {
         let mut positions = Vec::with_capacity(names.len());
         for name in names.iter().map(fold) {
             let position = table
@@ -319,17 +319,12 @@ impl Ddl<'_> {
         }
     }
 
-    #[allow(
-        clippy::too_many_arguments,
-        reason = "the facts of an index, named at the one call each"
-    )]
     async fn add_index(
         &self,
         table: &mut Relation,
         name: &str,
-        columns: &[u16],
+        keys: Vec<IndexKey>,
         primary: bool,
-        unique: bool,
         nulls_not_distinct: bool,
         include: Vec<u16>,
     ) -> SqlResult<u32> {
@@ -339,24 +334,14 @@ impl Ddl<'_> {
                 format!("relation \"{name}\" already exists"),
             ));
         }
-        for at in columns {
-            check_key_type(table.columns[usize::from(*at)].ty)?;
-        }
+        keys.iter().try_for_each(|key| check_key_type(key.ty))?;
         let id = self.allocate_oid().await?;
-        let keys = columns
-            .iter()
-            .map(|position| IndexKey {
-                source: IndexSource::Column(*position),
-                ty: table.columns[*position as usize].ty,
-                descending: false,
-                nulls_first: false,
-                shard_part: None,
-            })
-            .collect();
         table.indexes.push(Index {
             id,
             name: name.to_string(),
-            unique,
+            unique: true,
+            method: Default::default(),
+            is_building: false,
             primary,
             nulls_not_distinct,
             deferrable: false,
@@ -366,17 +351,45 @@ impl Ddl<'_> {
             comment: None,
             origin: Origin::default(),
         });
+        self.check_index_immutable(table, &table.indexes[table.indexes.len() - 1])?;
         table.mark_shard_key();
         Ok(id)
     }
+}
+
+/// Compiles the constant JSON Schemas of a check, so that a wrong one is refused now and not with the first row.
+fn check_schemas(check: &Expr, session: &dyn SessionView) -> SqlResult<()> {
+    let mut outcome = Ok(());
+    for_each_expr(check, &mut |part| {
+        if let ExprKind::Call { function, args } = &part.kind
+            && let ("jsonb_matches_schema", Body::Scalar(body)) = (function.name, function.body)
+            && let Some(ExprKind::Literal(schema @ Datum::Jsonb(_))) = args.first().map(|schema| &schema.kind)
+            && outcome.is_ok()
+        {
+            let types = CallTypes {
+                args: &[Type::JSONB; 2],
+                result: Type::BOOL,
+            };
+            outcome = body(
+                &mut CallContext { types, session },
+                &[schema.clone(), Datum::Jsonb(Jsonb::null())],
+            )
+            .map(drop);
+        }
+    });
+    outcome
 }
 
 /// Leaves out each UNIQUE that repeats an earlier key. That key takes its name, unless it has one.
 fn without_repeated_keys(constraints: Vec<TableConstraint>) -> Vec<TableConstraint> {
     let definition = |key: &KeyConstraint| {
         let names = |columns: &[Ident]| columns.iter().map(fold).collect::<Vec<_>>();
+        let part = |part: &KeyPart| match part {
+            KeyPart::Column(name) => (fold(name), false),
+            KeyPart::Expression(expr) => (expr.to_string(), true),
+        };
         (
-            names(&key.columns),
+            key.columns.iter().map(part).collect::<Vec<_>>(),
             names(&key.include),
             key.nulls_not_distinct,
             key.deferral,
@@ -439,7 +452,7 @@ pub(super) fn is_key_of(index: &Index, columns: &[u16]) -> bool {
     let mut wanted = columns.to_vec();
     keys.sort_unstable();
     wanted.sort_unstable();
-    index.predicate.is_none() && keys.len() == index.keys.len() && keys == wanted
+    index.is_complete_btree() && index.predicate.is_none() && keys.len() == index.keys.len() && keys == wanted
 }
 
 pub(super) fn deferral_of(written: ddl::Deferral) -> Deferral {

@@ -4,15 +4,15 @@ use sqlparser::ast::{Expr, ObjectName};
 use txn::Mode;
 
 use super::Ddl;
+use super::concurrent_index::{Building, Stage};
+use super::index_method::{check_graph, check_key, class_of, method_of};
 use super::names::{fold, parts};
-use super::storage_parameters::{self, Holder};
 use crate::bind::Purpose;
-use crate::catalog::{Index, IndexKey, IndexSource, Relation};
+use crate::catalog::{Index, IndexKey, IndexMethod, IndexSource, Relation};
 pub(crate) use crate::catalog::{distinct_label, expression_label};
 use crate::modify::deferred::check_unused;
-use crate::parse::ddl::{CreateIndex, IndexElement};
-use crate::types::oid;
-use crate::{SqlError, SqlResult, SqlState, Type};
+use crate::parse::ddl::CreateIndex;
+use crate::{SqlError, SqlResult, SqlState};
 
 /// Most keys of an index, as in PostgreSQL.
 const KEYS_MAX: usize = 32;
@@ -57,17 +57,15 @@ const OPERATOR_CLASSES: &[&str] = &[
 
 impl Ddl<'_> {
     pub(super) async fn create_index(&self, create: &CreateIndex) -> SqlResult<()> {
+        if let Stage::Publish(building) = self.stage {
+            return self.publish_index(building).await;
+        }
         let table = self.find_table(&create.table)?.clone();
         self.check_owner(&table)?;
         self.check_in_schema(table.schema)?;
         let method = create.method.as_ref().map_or_else(|| "btree".to_owned(), fold);
-        let holder = match method.as_str() {
-            "btree" => Holder::BtreeIndex,
-            // An equality-only index is served by the ordered one.
-            "hash" => Holder::HashIndex,
-            other => return Err(SqlError::unsupported(format!("access method \"{other}\""))),
-        };
-        storage_parameters::check(holder, &create.parameters)?;
+        let has_vectors = self.catalog().vector_schema(&*self.context.session).is_some();
+        let access_method = method_of(create, &method, has_vectors)?;
         if create.elements.len() > KEYS_MAX {
             return Err(SqlError::new(
                 SqlState::TOO_MANY_COLUMNS,
@@ -78,6 +76,8 @@ impl Ddl<'_> {
             id: 0,
             name: String::new(),
             unique: create.unique,
+            method: access_method,
+            is_building: matches!(self.stage, Stage::Announce(_)),
             primary: false,
             deferrable: false,
             nulls_not_distinct: create.nulls_not_distinct,
@@ -89,10 +89,18 @@ impl Ddl<'_> {
         };
         let mut labels = Vec::new();
         for element in &create.elements {
-            let (key, label) = self.index_key(&table, element)?;
-            if let Some(class) = &element.operator_class {
-                check_operator_class(class, &method)?;
+            let (key, label) = self.index_key(&table, &element.expr)?;
+            let mut key = IndexKey {
+                descending: element.descending,
+                nulls_first: element.nulls_first,
+                ..key
+            };
+            match (&element.operator_class, index.method) {
+                (None, IndexMethod::Btree) => {}
+                (Some(class), IndexMethod::Btree) => check_operator_class(class, &method)?,
+                (class, method) => key.class = Some(class_of(method, class.as_ref(), key.ty)?),
             }
+            check_key(index.method, &key)?;
             index.keys.push(key);
             labels.push(distinct_label(&labels, label));
         }
@@ -110,6 +118,7 @@ impl Ddl<'_> {
             self.expression_over(&table, &text, Purpose::IndexPredicate)?;
             index.predicate = Some(text);
         }
+        check_graph(&index)?;
         self.check_index_immutable(&table, &index)?;
         index.name = match &create.name {
             Some(name) => fold(name),
@@ -118,20 +127,33 @@ impl Ddl<'_> {
         if !self.check_free(table.schema, &index.name, create.if_not_exists)? {
             return Ok(());
         }
-        if create.concurrently {
+        if create.concurrently && table.is_partitioned() {
             let message = format!(
                 "writers of table \"{}\" wait until index \"{}\" is built",
                 table.name, index.name
             );
             self.notice(SqlState::SUCCESSFUL_COMPLETION, message);
         }
-        self.lock_table(&table, INDEXED).await?;
+        let mode = if index.is_building {
+            Mode::ShareUpdateExclusive
+        } else {
+            INDEXED
+        };
+        self.lock_table(&table, mode).await?;
         check_unused(&*self.context.session, &table, "CREATE INDEX")?;
         index.id = self.allocate_oid().await?;
         let mut changed = Relation::clone(&table);
         changed.indexes.push(index.clone());
         changed.mark_shard_key();
         self.check_partition_keys(&changed)?;
+        if let Stage::Announce(announced) = self.stage {
+            *announced.lock() = Some(Building {
+                table: table.id,
+                index: index.id,
+                has_entries: !matches!(index.method, crate::catalog::IndexMethod::Hnsw { .. }),
+            });
+            return self.put_remark(&changed);
+        }
         self.fill_index(&changed, &index).await?;
         self.put_relation(&changed)?;
         match create.only {
@@ -140,8 +162,9 @@ impl Ddl<'_> {
         }
     }
 
-    fn index_key(&self, table: &Relation, element: &IndexElement) -> SqlResult<(IndexKey, String)> {
-        let (source, ty, label) = match &element.expr {
+    /// An ascending key, and what the index's name calls it.
+    pub(super) fn index_key(&self, table: &Relation, expr: &Expr) -> SqlResult<(IndexKey, String)> {
+        let (source, ty, label) = match expr {
             Expr::Identifier(ident) => {
                 let name = fold(ident);
                 let (at, column) = table
@@ -160,29 +183,18 @@ impl Ddl<'_> {
                 (IndexSource::Expression(text), bound.expr.ty, label)
             }
         };
-        check_key_type(ty)?;
         Ok((
             IndexKey {
                 source,
                 ty,
-                descending: element.descending,
-                nulls_first: element.nulls_first,
+                descending: false,
+                nulls_first: false,
+                class: None,
                 shard_part: None,
             },
             label,
         ))
     }
-}
-
-/// 42704 for a type that has no order.
-pub(super) fn check_key_type(ty: Type) -> SqlResult<()> {
-    if !matches!(ty.oid, oid::JSON | oid::XML) {
-        return Ok(());
-    }
-    let ty = crate::types::format_type(ty);
-    let message = format!("data type {ty} has no default operator class for access method \"btree\"");
-    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-        .hint("You must specify an operator class for the index or define a default operator class for the data type."))
 }
 
 /// 42704 for an operator class that is not one of [`OPERATOR_CLASSES`].

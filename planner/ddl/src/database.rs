@@ -72,6 +72,7 @@ impl Ddl<'_> {
             owner,
             acl: Some(Acl::open_schema(owner)),
             comment: Some("standard public schema".into()),
+            vector_extension: None,
         };
         self.put(Object::Database(database))?;
         self.put(Object::Schema(public))?;
@@ -250,6 +251,7 @@ impl Ddl<'_> {
             owner,
             acl: None,
             comment: None,
+            vector_extension: None,
         }))?;
         Ok(())
     }

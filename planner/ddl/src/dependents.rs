@@ -30,6 +30,8 @@ pub(super) enum Dependent {
     /// What is dropped by name, or lies in a schema that is.
     Content(Arc<Relation>),
     Schema(Schema),
+    /// The extension `vector`, by the schema that it is in.
+    VectorExtension(Schema),
     /// A domain or enum.
     Type(Arc<UserType>),
     /// A check of a domain, by name.
@@ -51,6 +53,7 @@ impl Dependent {
             | Dependent::Partition(relation)
             | Dependent::Content(relation) => age_of(relation.id),
             Dependent::Schema(schema) => (schema.id, 0),
+            Dependent::VectorExtension(home) => (home.id, 1),
             Dependent::Type(user) => (user.id, 0),
             Dependent::DomainCheck(user, name) => {
                 let before = user.checks().iter().take_while(|check| check.name != *name);
@@ -82,6 +85,7 @@ impl Dependent {
             | Dependent::Partition(relation)
             | Dependent::Content(relation) => Some(relation),
             Dependent::Schema(_)
+            | Dependent::VectorExtension(_)
             | Dependent::Type(_)
             | Dependent::DomainCheck(..)
             | Dependent::Constraint(..)
@@ -156,6 +160,22 @@ impl Ddl<'_> {
             Dependent::Column(table, _) if seen.contains(&age_of(table.id)) => Vec::new(),
             Dependent::Column(table, column) => return self.users_of_column(table, *column),
             Dependent::Schema(schema) => self.content_of(schema),
+            Dependent::VectorExtension(home) => {
+                let mut users = self.users_of_type(oid::VECTOR, home.id, "vector")?;
+                // Every database has the type under this OID.
+                let is_near = |schema: u32| {
+                    self.catalog()
+                        .schemas
+                        .get(&schema)
+                        .is_some_and(|other| other.database == home.database)
+                };
+                users.retain(|user| match user {
+                    Dependent::Type(user) => is_near(user.schema),
+                    Dependent::Routine(routine) => is_near(routine.schema),
+                    _ => true,
+                });
+                return Ok(Lost::all(users, "type vector"));
+            }
             Dependent::Type(user) => self.users_of_type(user.id, user.schema, &user.name)?,
             Dependent::Routine(routine) => self.users_of_routine(routine)?,
             Dependent::DomainCheck(..) | Dependent::Constraint(..) | Dependent::Default(..) | Dependent::Index(..) => {
@@ -173,7 +193,10 @@ impl Ddl<'_> {
         let relations = relations.cloned().map(Dependent::Content);
         let types = types.cloned().map(Dependent::Type);
         let routines = routines.cloned().map(Dependent::Routine);
-        relations.chain(types).chain(routines).collect()
+        let extension = schema
+            .vector_extension
+            .map(|_| Dependent::VectorExtension(schema.clone()));
+        relations.chain(types).chain(routines).chain(extension).collect()
     }
 
     fn users_of_relation(&self, relation: &Arc<Relation>, seen: &HashSet<(u32, u16)>) -> SqlResult<Vec<Lost>> {
@@ -384,6 +407,7 @@ impl Ddl<'_> {
             | Dependent::Schema(_)
             | Dependent::Type(_)
             | Dependent::DomainCheck(..)
+            | Dependent::VectorExtension(_)
             | Dependent::Routine(_) => {}
         }
         Ok(())
@@ -458,6 +482,7 @@ impl Ddl<'_> {
             | Dependent::Partition(relation)
             | Dependent::Content(relation) => self.describe_relation(relation),
             Dependent::Schema(schema) => format!("schema {}", deparse::quote_ident(&schema.name)),
+            Dependent::VectorExtension(_) => "extension vector".to_owned(),
             Dependent::Type(user) => {
                 let name = self.context.session.object_name(oid::REGTYPE, user.id);
                 format!("type {}", name.as_ref().unwrap_or(&user.name))
@@ -486,6 +511,14 @@ impl Ddl<'_> {
         for one in &doomed {
             match one {
                 Dependent::Schema(schema) => self.remove(Object::Schema(schema.clone()))?,
+                Dependent::VectorExtension(home) => {
+                    if !doomed.iter().any(|other| other.age() == (home.id, 0)) {
+                        self.put(Object::Schema(Schema {
+                            vector_extension: None,
+                            ..home.clone()
+                        }))?;
+                    }
+                }
                 Dependent::Type(user) => self.remove(Object::Type(UserType::clone(user)))?,
                 Dependent::DomainCheck(user, _) => self.remove_domain_checks(user, &doomed)?,
                 Dependent::Routine(routine) => self.remove(Object::Routine(Routine::clone(routine)))?,
@@ -628,6 +661,7 @@ fn is_silent(dependent: &Dependent, seen: &HashSet<(u32, u16)>) -> bool {
         Dependent::View(_)
         | Dependent::Child(_)
         | Dependent::Schema(_)
+        | Dependent::VectorExtension(_)
         | Dependent::Type(_)
         | Dependent::Routine(_) => false,
     }

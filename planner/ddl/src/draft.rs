@@ -31,6 +31,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use txn::{Key, KeyRange, Mode, RowWrite};
 
+use super::concurrent_index::Stage;
 use super::{Command, Ddl};
 use crate::Executor;
 use crate::catalog::registry::{Object, REGISTRY};
@@ -71,15 +72,29 @@ pub fn run<'a>(
     parameters: &'a [Type],
 ) -> BoxFuture<'a, SqlResult<Execution>> {
     // Boxed here, so that the crates above do not compile the future's code.
-    Box::pin(attempt_until_settled(planner, context, statement, command, parameters))
+    let ddl = Ddl::new(planner, context, statement, command);
+    match command {
+        Command::CreateIndex(create) if ddl.is_concurrent(create) => {
+            Box::pin(async move { ddl.create_index_concurrently().await })
+        }
+        _ => Box::pin(attempt_until_settled(
+            planner,
+            context,
+            statement,
+            command,
+            parameters,
+            Stage::Whole,
+        )),
+    }
 }
 
-async fn attempt_until_settled(
+pub(super) async fn attempt_until_settled(
     planner: &Arc<Executor>,
     context: &StatementContext,
     statement: &Parsed,
     command: &Command,
     parameters: &[Type],
+    stage: Stage<'_>,
 ) -> SqlResult<Execution> {
     let mut context = context.clone();
     let mark = context.transaction.savepoint();
@@ -87,6 +102,7 @@ async fn attempt_until_settled(
         let (ended, draft) = {
             let ddl = Ddl {
                 parameters,
+                stage,
                 ..Ddl::new(planner, &context, statement, command)
             };
             (ddl.attempt().await, ddl.draft.into_inner())
@@ -219,6 +235,7 @@ impl Ddl<'_> {
 
     /// Writes an object, once the statement stands.
     pub(super) fn put(&self, object: Object) -> SqlResult<()> {
+        self.check_cluster_version(&object)?;
         let row = RowWrite::Put(object.row()?);
         let mut draft = self.draft.lock();
         draft.claims.extend(Claim::of_put(self.catalog(), &object));

@@ -31,6 +31,7 @@ impl Ddl<'_> {
             DropClass::Schema => self.drop_schemas(names, if_exists, cascade).await,
             DropClass::Type => self.drop_types(names, "type", if_exists, cascade).await,
             DropClass::Domain => self.drop_types(names, "domain", if_exists, cascade).await,
+            DropClass::Extension => self.drop_extensions(names, if_exists, cascade).await,
         }
     }
 

@@ -18,6 +18,7 @@ mod alter_table;
 mod analyze;
 mod column_type;
 mod comment;
+mod concurrent_index;
 mod constraint;
 mod create_index;
 mod create_table;
@@ -30,11 +31,14 @@ mod dependents;
 mod draft;
 mod drop;
 mod extension;
+mod gate;
 mod grant;
 mod granularity;
 mod identity;
+mod index_method;
 mod inherit;
 mod inherit_rules;
+mod key_parts;
 mod known_paths;
 mod like;
 mod lock_table;
@@ -90,6 +94,7 @@ pub(crate) struct Ddl<'a> {
     command: &'a Command,
     /// Only CREATE TABLE AS has any.
     parameters: &'a [Type],
+    stage: concurrent_index::Stage<'a>,
     draft: Mutex<Draft>,
 }
 
@@ -106,6 +111,7 @@ impl<'a> Ddl<'a> {
             statement,
             command,
             parameters: &[],
+            stage: concurrent_index::Stage::Whole,
             draft: Mutex::default(),
         }
     }
@@ -126,7 +132,7 @@ impl<'a> Ddl<'a> {
             Command::Comment(comment) => self.comment(comment)?,
             Command::CreateDatabase(create) => self.create_database(create).await?,
             Command::CreateDomain(create) => self.create_domain(create).await?,
-            Command::CreateExtension(create) => self.create_extension(create)?,
+            Command::CreateExtension(create) => self.create_extension(create).await?,
             Command::CreateFunction(create) => self.create_function(create).await?,
             Command::CreateIndex(create) => self.create_index(create).await?,
             Command::CreateMaterializedView(create) => filled = self.create_materialized(create).await?,

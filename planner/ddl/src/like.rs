@@ -221,6 +221,7 @@ impl Ddl<'_> {
             include: index.include.iter().map(place).collect(),
             comment: index.comment.clone().filter(|_| like.options.comments),
             origin: Default::default(),
+            is_building: false,
             ..index.clone()
         });
         if let Some(constraint) = constraint {

@@ -115,7 +115,8 @@ impl Ddl<'_> {
                 (IndexSource::Expression(own), IndexSource::Expression(other)) => is_same(own, other),
                 _ => false,
             };
-            is_source && (own.descending, own.nulls_first) == (other.descending, other.nulls_first)
+            is_source
+                && (own.descending, own.nulls_first, own.class) == (other.descending, other.nulls_first, other.class)
         };
         let has_predicate = match (&own.predicate, &index.predicate) {
             (Some(own), Some(other)) => is_same(own, other),
@@ -124,6 +125,7 @@ impl Ddl<'_> {
         let has_constraint = constraint_of(table, own.id).is_some() || constraint_of(parent, index.id).is_none();
         has_predicate
             && has_constraint
+            && !own.is_building
             && (own.unique, own.deferrable) == (index.unique, index.deferrable)
             && (table.is_primary(own) || !parent.is_primary(index))
             && own.nulls_not_distinct == index.nulls_not_distinct

@@ -1,6 +1,7 @@
 //! Index builds, and storing a table under new keys. Both sort what they write, and find duplicates in that order.
 
 use futures::StreamExt;
+use planner_executor::inverted::terms;
 use storage::{Datum, Row};
 use txn::{KeyRange, LoadTarget, RowNumber, Sorter};
 
@@ -36,8 +37,16 @@ impl Rekeyed<'_> {
 impl Ddl<'_> {
     /// Writes the entries of a new index for the rows that exist, and checks uniqueness.
     pub(super) async fn fill_index(&self, table: &Relation, index: &Index) -> SqlResult<()> {
+        if index.method != crate::catalog::IndexMethod::Gin && !index.method.is_btree() {
+            return self.build_graphs(table, index).await;
+        }
         let program = self.program_of(table)?;
-        let Some(target) = program.indexes.iter().find(|candidate| candidate.index.id == index.id) else {
+        let Some(target) = program
+            .indexes
+            .iter()
+            .chain(&program.inverted)
+            .find(|candidate| candidate.index.id == index.id)
+        else {
             return Ok(());
         };
         let (transaction, context) = (&self.context.transaction, self.eval_context());
@@ -50,6 +59,10 @@ impl Ddl<'_> {
         let columns = target.reads().map(|path| path.column).collect();
         self.for_each_row_of(table, Some(columns), |key, row| {
             count += 1;
+            if !index.method.is_btree() {
+                let mut push = |value: txn::Key, _| Ok(sorter.push_entry(&value, key, None)?);
+                return terms::change(target, (None, Some(&row)), &context, &mut push);
+            }
             if let Some(is_distinct) = index::write_entry(&mut value, target, &row, &context)? {
                 sorter.push_entry(&value, key, (!is_distinct).then_some(RowNumber(count)))?;
             }
@@ -157,7 +170,7 @@ impl Ddl<'_> {
     }
 
     /// 23505 for values that two rows have.
-    fn duplicated(&self, table: &Relation, index: &Index, values: &[Datum]) -> SqlError {
+    pub(super) fn duplicated(&self, table: &Relation, index: &Index, values: &[Datum]) -> SqlError {
         let columns = index_keys(self.catalog(), &*self.context.session, table, index);
         let values = describe_values(
             values.iter().zip(index.keys.iter().map(|key| key.ty)),

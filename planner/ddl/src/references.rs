@@ -74,11 +74,8 @@ impl Ddl<'_> {
         let mut context = self.context.clone();
         context.catalog = catalog;
         let mut writer = Writer::new(self.planner, &context);
-        self.for_each_row(table, |_, row| {
-            writer.queue_inserted(&program, &row);
-            Ok(())
-        })
-        .await?;
+        self.for_each_row(table, |_, row| writer.queue_inserted(&program, &row))
+            .await?;
         writer.finish().await
     }
 }
@@ -91,11 +88,26 @@ pub(super) fn check_comparable(
     parent: &Relation,
 ) -> SqlResult<()> {
     let ConstraintKind::Foreign {
-        columns, referenced, ..
+        columns,
+        key_paths,
+        referenced,
+        ..
     } = kind
     else {
         return Ok(());
     };
+    let mut documents = columns
+        .iter()
+        .zip(key_paths)
+        .filter(|(_, path)| path.is_some())
+        .map(|(at, _)| &table.columns[usize::from(*at)]);
+    if let Some(column) = documents.find(|column| column.ty.oid != crate::types::oid::JSONB) {
+        return Err(SqlError::new(
+            SqlState::DATATYPE_MISMATCH,
+            format!("foreign key constraint \"{name}\" cannot be implemented"),
+        )
+        .detail(format!("Column \"{}\" is not of type jsonb.", column.name)));
+    }
     let pairs = KeyPair::of(kind, table, parent);
     let Some(at) = pairs.iter().position(|pair| !pair.is_comparable()) else {
         return Ok(());
@@ -126,20 +138,4 @@ pub(super) fn check_actions(table: &Relation, columns: &[u16], key: &ForeignKeyC
     };
     let message = format!("invalid ON {event} action for foreign key constraint containing generated column");
     Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
-}
-
-/// Where the columns that ON DELETE sets are among those of a foreign key, each once.
-pub(super) fn places_in_key(table: &Relation, key: &[u16], set: &[u16]) -> SqlResult<Vec<usize>> {
-    let mut places = Vec::with_capacity(set.len());
-    for column in set {
-        let Some(place) = key.iter().position(|own| own == column) else {
-            let name = &table.columns[usize::from(*column)].name;
-            let message = format!("column \"{name}\" referenced in ON DELETE SET action must be part of foreign key");
-            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
-        };
-        if !places.contains(&place) {
-            places.push(place);
-        }
-    }
-    Ok(places)
 }

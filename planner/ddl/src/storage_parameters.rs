@@ -64,6 +64,17 @@ const BTREE: &Known = &[
     ("vacuum_cleanup_index_scale_factor", Values::Real(0.0, 1e10)),
 ];
 
+/// These tune a list of pending entries, which a GIN index here does not have.
+const GIN: &Known = &[
+    ("fastupdate", Values::Boolean),
+    ("gin_pending_list_limit", Values::Integer(64, i32::MAX)),
+];
+
+const HNSW: &Known = &[
+    ("ef_construction", Values::Integer(4, 1000)),
+    ("m", Values::Integer(2, 100)),
+];
+
 /// Cambium's own option of a column, which refuses new paths in its documents.
 const CLOSED: &str = "closed";
 
@@ -80,6 +91,8 @@ pub(super) enum Holder {
     PartitionedTable,
     BtreeIndex,
     HashIndex,
+    GinIndex,
+    HnswIndex,
     Column,
 }
 
@@ -99,6 +112,8 @@ impl Holder {
             (Holder::PartitionedTable, None) => &[],
             (Holder::BtreeIndex, None) => &[BTREE],
             (Holder::HashIndex, None) => &[&[FILLFACTOR]],
+            (Holder::GinIndex, None) => &[GIN],
+            (Holder::HnswIndex, None) => &[HNSW],
             (Holder::Column, None) => &[COLUMN],
             (_, Some(other)) => return Err(invalid(format!("unrecognized parameter namespace \"{other}\""))),
         })
@@ -188,6 +203,11 @@ pub(super) fn check_compression(method: &Ident) -> SqlResult<()> {
         "default" | "pglz" | "lz4" => Ok(()),
         other => Err(invalid(format!("invalid compression method \"{other}\""))),
     }
+}
+
+/// The value of an integer parameter, if it is given.
+pub(super) fn number(parameters: &[Parameter], name: &str) -> Option<i32> {
+    integer(parameters.iter().find(|parameter| parameter.name == name)?.text())
 }
 
 fn check_value(name: &str, text: &str, values: Values) -> SqlResult<()> {

@@ -68,6 +68,7 @@ impl Ddl<'_> {
             owner: self.owner(),
             acl: None,
             comment: None,
+            vector_extension: None,
         };
         self.put(Object::Schema(schema.clone()))?;
         Ok((schema, relation))

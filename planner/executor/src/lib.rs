@@ -14,6 +14,7 @@ pub mod catalog;
 pub mod counters;
 mod executor;
 pub mod explain;
+pub mod inverted;
 pub mod modify;
 pub mod optimizer;
 pub mod relational;
@@ -22,6 +23,7 @@ pub mod sequence;
 pub mod session;
 pub mod statement;
 pub mod threads;
+pub mod vector;
 
 pub use executor::{CopyIn, Executor, Extensions, RunDefinition, SystemRelations};
 use planner_binder::{bind, bound, deparse, domain, eval, partition, stored};

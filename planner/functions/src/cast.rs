@@ -203,4 +203,9 @@ pub static CASTS: &[Cast] = &[
     same(REGCOLLATION, INT4, Assignment),
     same(REGCOLLATION, OID, Implicit),
     by(XID8, XID, 5071, Explicit),
+    by(INT4_ARRAY, VECTOR, 9339, Assignment),
+    by(FLOAT4_ARRAY, VECTOR, 9340, Assignment),
+    by(FLOAT8_ARRAY, VECTOR, 9341, Assignment),
+    by(NUMERIC_ARRAY, VECTOR, 9342, Assignment),
+    by(VECTOR, FLOAT4_ARRAY, 9343, Implicit),
 ];

@@ -32,6 +32,7 @@ mod system;
 mod tests;
 mod text;
 pub mod value;
+mod vector;
 mod wire;
 
 pub use planner_types::function::*;
@@ -46,6 +47,7 @@ pub fn install() {
         casts: cast::CASTS,
         unlisted_casts: cast::VECTOR_CASTS,
         canonical_jsonpath: json::path::canonical,
+        sql_json: &json::sql::FUNCTIONS,
     };
     planner_types::function::install(&BUILTINS);
 }
@@ -64,6 +66,7 @@ static FAMILIES: &[&[Function]] = &[
     introspection::FUNCTIONS,
     numeric::FUNCTIONS,
     regex::FUNCTIONS,
+    vector::FUNCTIONS,
     series::FUNCTIONS,
     system::FUNCTIONS,
     text::FUNCTIONS,
@@ -77,4 +80,6 @@ static FAMILIES: &[&[Function]] = &[
     json::patch::FUNCTIONS,
     json::path::FUNCTIONS,
     json::populate::FUNCTIONS,
+    json::rfc9535::FUNCTIONS,
+    json::schema::FUNCTIONS,
 ];

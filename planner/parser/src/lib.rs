@@ -33,6 +33,7 @@ mod names;
 mod print;
 mod rewrite;
 mod special;
+pub mod sql_json;
 mod statement;
 mod syntax;
 mod traversal;
@@ -182,8 +183,9 @@ pub fn parse_expression(text: &str) -> SqlResult<sqlparser::ast::Expr> {
 
 /// Parses all of some tokens of a text as an expression.
 fn expression_of(text: &str, tokens: Vec<TokenWithSpan>) -> SqlResult<sqlparser::ast::Expr> {
-    let tokens = rewrite::rewrite(clauses::rewrite(tokens));
     let dialect = CambiumDialect::new();
+    let tokens = sql_json::rewrite(tokens).map_err(|failure| failure.into_error(text, &dialect))?;
+    let tokens = rewrite::rewrite(clauses::rewrite(tokens));
     let mut parser = parser(&dialect, tokens);
     let expr = parser
         .parse_expr()
@@ -231,7 +233,7 @@ fn query_parser(dialect: &CambiumDialect, tokens: Vec<TokenWithSpan>) -> Result<
 }
 
 fn ddl_or_query(dialect: &CambiumDialect, tokens: Vec<TokenWithSpan>) -> Result<Statement, Failure> {
-    let mut parser = parser(dialect, tokens);
+    let mut parser = parser(dialect, sql_json::rewrite(tokens)?);
     if let Some(ddl) = ddl::parse(&mut parser, dialect)? {
         return Ok(Statement::Ddl(Arc::new(ddl)));
     }

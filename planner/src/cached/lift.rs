@@ -228,7 +228,7 @@ fn expr_is_safe(expr: &Expr, is_allowed: bool, fits: &mut Vec<Fit>) -> bool {
     }
 }
 
-/// Comparisons, and arithmetic that PostgreSQL would not fold with a column beside it.
+/// Comparisons, the operators of GIN and HNSW indexes, and arithmetic that PostgreSQL would not fold with a column beside it.
 fn is_operator(function: &Function) -> bool {
     const ARITHMETIC: [&str; 24] = [
         "int2pl",
@@ -256,7 +256,12 @@ fn is_operator(function: &Function) -> bool {
         "float8mul",
         "textcat",
     ];
-    plain_comparison(function).is_some() || function.name.starts_with("bpchar") || ARITHMETIC.contains(&function.name)
+    let is_search = planner_executor::inverted::Test::of(function, true).is_some()
+        || planner_executor::vector::class_of(function).is_some();
+    plain_comparison(function).is_some()
+        || function.name.starts_with("bpchar")
+        || ARITHMETIC.contains(&function.name)
+        || is_search
 }
 
 /// Conversions of numbers that succeed for every value.

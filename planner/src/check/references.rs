@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use futures::StreamExt;
-use planner_binder::foreign_key::{KeyPair, referenced_key};
+use planner_binder::foreign_key::{Key, KeyPair, Reference, referenced_key};
 use planner_binder::key_values::as_key;
 use storage::Datum;
 
@@ -36,6 +36,7 @@ pub(super) async fn check(
     {
         let ConstraintKind::Foreign {
             columns,
+            key_paths: paths,
             table: parent,
             referenced,
             match_full,
@@ -73,13 +74,14 @@ pub(super) async fn check(
         while let Some(batch) = rows.next().await {
             for (_, mut row) in batch? {
                 program.complete(&mut row);
-                let values: Vec<Datum> = columns.iter().map(|at| row[usize::from(*at)].clone()).collect();
-                let holds = match values.iter().any(Datum::is_null) {
-                    true => !match_full || values.iter().all(Datum::is_null),
-                    false => referenced_key(&pairs, &values, session).is_some_and(|key| keys.contains(&key)),
-                };
-                if !holds {
-                    return Err(violation());
+                for Reference { values, .. } in (Key { columns, paths }).references(&row, session)? {
+                    let holds = match values.iter().any(Datum::is_null) {
+                        true => !match_full || values.iter().all(Datum::is_null),
+                        false => referenced_key(&pairs, &values, session).is_some_and(|key| keys.contains(&key)),
+                    };
+                    if !holds {
+                        return Err(violation());
+                    }
                 }
             }
         }

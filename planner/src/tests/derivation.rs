@@ -137,7 +137,16 @@ fn change(base: String) -> BoxedStrategy<String> {
 
 fn assignment() -> impl Strategy<Value = String> {
     let guarded = change("coalesce(doc, '{}')".to_owned());
-    prop_oneof![3 => change("doc".to_owned()), 1 => guarded, 2 => nested_change()]
+    let append = prop::sample::select(vec![
+        "(doc || '[1, [2]]')",
+        "jsonb_set(doc, '{a}', doc->'a' || '[1]')",
+        "jsonb_set(doc, '{a}', doc->'a' || '{\"b\": 1}')",
+        "jsonb_set(doc, '{a}', doc->'a' || (doc->'a'->0))",
+        "jsonb_set(doc, '{a,b}', coalesce(doc#>'{a,b}', '[]') || (doc->'b'))",
+        "jsonb_insert(doc, '{b,-1}', '[1]', true)",
+        "jsonb_patch(doc, '[{\"op\": \"add\", \"path\": \"/a/-\", \"value\": 1}]')",
+    ]);
+    prop_oneof![3 => change("doc".to_owned()), 1 => guarded, 2 => nested_change(), 1 => append.prop_map(str::to_owned)]
         .prop_flat_map(|one| prop_oneof![Just(one.clone()), change(one)])
 }
 
@@ -317,6 +326,7 @@ fn check(document: &Value, set: &str, when: &str, mutation: &(Vec<&str>, Option<
             None
         }
     };
+    let appended = derive::appended(DOC, &set_bound.bound.expr, target);
     let paths = resolved(&writes, document);
     let is_array = |path: &Path| lookup(document, &names(&path.steps)).is_some_and(Value::is_array);
     let locked: Vec<Vec<String>> = paths
@@ -341,7 +351,7 @@ fn check(document: &Value, set: &str, when: &str, mutation: &(Vec<&str>, Option<
         let mut stored = row(document);
         let mut new_row = stored.clone();
         new_row[usize::from(DOC)] = result.clone().unwrap_or(Datum::Null);
-        let changes: Vec<PathOp> = operations(&paths, &new_row);
+        let changes: Vec<PathOp> = operations(&paths, appended.as_slice(), (&stored, &new_row));
         storage::path::apply_all(&mut stored, &changes).map_err(|error| TestCaseError::fail(error.to_string()))?;
         prop_assert_eq!(
             value(&stored[usize::from(DOC)]),
@@ -394,6 +404,10 @@ fn check_parts(
     reads.iter().for_each(|path| parts.add(path));
     let derived = writes.iter().flatten();
     derived.for_each(|write| add_write(&mut parts, DOC, write));
+    let tested = derive::reads(&when_bound.bound.expr, &when_bound.bound.columns);
+    let appended = derive::appended(DOC, &set_bound.bound.expr, Target::new(&set_bound.bound.columns, &[]));
+    let appended = appended.filter(|array| !tested.iter().any(|path| path.overlaps(array)));
+    appended.iter().for_each(|array| parts.skip_elements(array));
     let whole = row(document);
     let mut taken = whole.clone();
     parts
@@ -409,7 +423,7 @@ fn check_parts(
     let made = |old: &Row| -> Result<String, &'static str> {
         let mut new = old.clone();
         new[usize::from(DOC)] = set_bound.eval_row(old)?;
-        Ok(format!("{:?}", operations(&paths, &new)))
+        Ok(format!("{:?}", operations(&paths, appended.as_slice(), (old, &new))))
     };
     prop_assert_eq!(made(&whole), made(&taken), "{}", &context);
     Ok(())

@@ -156,8 +156,11 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         unique: primary,
         primary,
         deferrable: false,
+        method: Default::default(),
+        is_building: false,
         nulls_not_distinct: false,
         keys: vec![IndexKey {
+            class: None,
             shard_part: None,
             source: IndexSource::Column(position),
             ty: columns[position as usize].1,

@@ -1,5 +1,6 @@
 //! Indexes and constraints: pg_index, pg_constraint.
 
+use planner_binder::foreign_key::Key;
 use storage::Datum;
 
 use super::builder::{Builder, column_numbers, id, maybe, oid_vector, oids, text, vector};
@@ -54,6 +55,7 @@ pub(super) fn constrained_columns(context: &SystemContext<'_>, table: &Relation,
 pub(super) fn supporting_index<'a>(catalog: &'a Catalog, parent: u32, referenced: &[u16]) -> Option<&'a Index> {
     catalog.relations.get(&parent)?.indexes.iter().find(|index| {
         index.unique
+            && !index.is_building
             && index.predicate.is_none()
             && index.keys.len() == referenced.len()
             && referenced.iter().all(|column| index.uses_column(*column))
@@ -112,7 +114,13 @@ pub(super) fn indexes(rows: &mut Builder, context: &SystemContext<'_>) {
                     "indcollation",
                     oid_vector(keys().map(|key| Physical::of(key.ty.oid).collation)),
                 ),
-                ("indclass", oid_vector(keys().map(|key| btree_class(key.ty.oid)))),
+                (
+                    "indclass",
+                    oid_vector(keys().map(|key| {
+                        key.class
+                            .map_or_else(|| btree_class(key.ty.oid), |class| class.facts().oid)
+                    })),
+                ),
                 ("indoption", vector(options)),
                 (
                     "indexprs",
@@ -153,15 +161,42 @@ pub(super) fn constraints(rows: &mut Builder, context: &SystemContext<'_>) {
                 ("conislocal", Datum::Bool(!origin.is_only_inherited)),
                 ("coninhcount", Datum::Int4(i32::from(origin.inherited))),
                 ("conparentid", id(origin.parent.unwrap_or(0))),
-                (
-                    "conkey",
-                    column_numbers(&constrained_columns(context, relation, &constraint.kind)),
-                ),
+                ("conkey", key_numbers(context, relation, &constraint.kind)),
             ]);
             values.extend(of_kind(context, relation, constraint));
             rows.row(values);
         }
     }
+}
+
+/// The index of a unique constraint that has expressions.
+fn expression_index<'a>(table: &'a Relation, kind: &ConstraintKind) -> Option<&'a Index> {
+    let mut indexes = table.indexes.iter();
+    indexes.find(|index| *kind == ConstraintKind::Unique { index: index.id } && index.has_expressions())
+}
+
+/// Whether a key has a part that is no column, so that the standard's views cannot describe it.
+pub(super) fn is_on_expression(table: &Relation, kind: &ConstraintKind) -> bool {
+    expression_index(table, kind).is_some() || Key::of(kind).is_some_and(|key| !key.paths.is_empty())
+}
+
+/// `conkey`, with zero for a part that is no column, as in PostgreSQL's exclusion constraints.
+fn key_numbers(context: &SystemContext<'_>, table: &Relation, kind: &ConstraintKind) -> Datum {
+    let numbers: Vec<i16> = match (expression_index(table, kind), Key::of(kind)) {
+        (Some(index), _) => index_attributes(index).take(index.keys.len()).collect(),
+        (_, Some(key)) => key
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(part, at)| key.path(part).map_or(*at as i16 + 1, |_| 0))
+            .collect(),
+        _ => return column_numbers(&constrained_columns(context, table, kind)),
+    };
+    Datum::Array(std::sync::Arc::new(storage::Array {
+        element_type: crate::types::oid::INT2,
+        dimensions: vec![(numbers.len() as i32, 1)],
+        elements: numbers.into_iter().map(Datum::Int2).collect(),
+    }))
 }
 
 /// What every constraint has, unless a later value of the row says otherwise.
@@ -188,6 +223,8 @@ fn of_kind(context: &SystemContext<'_>, table: &Relation, constraint: &Constrain
     };
     match &constraint.kind {
         ConstraintKind::PrimaryKey { index } => key("p", *index),
+        // Of this kind, pg_dump and psql show the definition. Of a unique constraint they would list the columns.
+        ConstraintKind::Unique { index } if is_on_expression(table, &constraint.kind) => key("x", *index),
         ConstraintKind::Unique { index } => key("u", *index),
         ConstraintKind::Check { expression } => vec![
             ("contype", text("c")),
@@ -202,6 +239,7 @@ fn of_kind(context: &SystemContext<'_>, table: &Relation, constraint: &Constrain
             on_update,
             match_full,
             set_on_delete,
+            ..
         } => {
             let index = supporting_index(context.catalog, *parent, referenced);
             let types = |table: &Relation, positions: &[u16]| -> Vec<u32> {
@@ -210,7 +248,10 @@ fn of_kind(context: &SystemContext<'_>, table: &Relation, constraint: &Constrain
                     .map(|at| table.columns[usize::from(*at)].ty.oid)
                     .collect()
             };
-            let own = types(table, columns);
+            let own = Key::of(&constraint.kind)
+                .map(|key| key.types(table))
+                .unwrap_or_default();
+            let own: Vec<u32> = own.iter().map(|ty| ty.oid).collect();
             let set_columns: Vec<u16> = set_on_delete.iter().map(|at| columns[*at]).collect();
             let of_parent = context.catalog.relations.get(parent);
             let of_parent = of_parent.map_or_else(Vec::new, |parent| types(parent, referenced));

@@ -11,9 +11,10 @@ use super::builder::{Builder, id, text};
 use super::routines::namespace;
 use super::schema::{catalog_oid, schema_name, user, visible};
 pub use crate::catalog::system::EXTENSION_NAME;
-use crate::catalog::system::STATEMENTS_EXTENSION_NAME;
-use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, PG_CATALOG};
+use crate::catalog::system::{STATEMENTS_EXTENSION_NAME, VECTOR_EXTENSION_NAME, VECTOR_EXTENSION_VERSION};
+use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, OperatorClass, PG_CATALOG};
 use crate::stored;
+use crate::types::oid;
 
 /// OID of extension `cambium`: the server's own schema and what is in it.
 const EXTENSION: u32 = 13_002;
@@ -45,6 +46,24 @@ const EXTENSIONS: [Extension; 2] = [
     },
 ];
 
+/// Where no database has created it, its id and its schema are 0.
+const VECTOR: Extension = Extension {
+    id: 0,
+    name: VECTOR_EXTENSION_NAME,
+    version: VECTOR_EXTENSION_VERSION,
+    schema: 0,
+    comment: "the type vector, its distances and the index method hnsw",
+};
+
+/// All extensions, as the session's database has them.
+fn available(context: &SystemContext<'_>) -> impl Iterator<Item = Extension> {
+    let home = context.catalog.vector_schema(context.session);
+    let (id, schema) = home
+        .and_then(|home| Some((home.vector_extension?, home.id)))
+        .unwrap_or_default();
+    EXTENSIONS.into_iter().chain([Extension { id, schema, ..VECTOR }])
+}
+
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
@@ -57,20 +76,25 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
         }
         "pg_shdepend" => super::structure::on_roles(rows, context),
         "pg_rewrite" => rules(rows, context),
-        "pg_extension" => EXTENSIONS.iter().for_each(|known| extension(rows, known)),
-        "pg_available_extensions" => EXTENSIONS.iter().for_each(|known| {
+        "pg_extension" => available(context)
+            .filter(|known| known.id != 0)
+            .for_each(|known| extension(rows, &known)),
+        "pg_available_extensions" => available(context).for_each(|known| {
             rows.row([
                 ("name", text(known.name)),
                 ("default_version", text(known.version)),
-                ("installed_version", text(known.version)),
+                (
+                    "installed_version",
+                    super::builder::maybe((known.id != 0).then_some(known.version)),
+                ),
                 ("comment", text(known.comment)),
             ]);
         }),
-        "pg_available_extension_versions" => EXTENSIONS.iter().for_each(|known| {
+        "pg_available_extension_versions" => available(context).for_each(|known| {
             rows.row([
                 ("name", text(known.name)),
                 ("version", text(known.version)),
-                ("installed", Datum::Bool(true)),
+                ("installed", Datum::Bool(known.id != 0)),
                 ("schema", schema_name(context, known.schema)),
                 ("comment", text(known.comment)),
             ]);
@@ -83,7 +107,7 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
 /// The rows of `pg_available_extensions()`.
 pub fn available_extensions() -> Vec<Vec<Datum>> {
     let row = |known: &Extension| vec![text(known.name), text(known.version), text(known.comment)];
-    EXTENSIONS.iter().map(row).collect()
+    EXTENSIONS.iter().chain([&VECTOR]).map(row).collect()
 }
 
 fn class(name: &str) -> Datum {
@@ -167,12 +191,30 @@ fn extension_members(rows: &mut Builder, context: &SystemContext<'_>) {
         .iter()
         .filter(|function| namespace(function.name) == CAMBIUM_SCHEMA);
     let members = members.chain(functions.map(|function| ("pg_proc", function.oid)));
-    for (catalog, member) in [("pg_namespace", CAMBIUM_SCHEMA)].into_iter().chain(members) {
+    let mut members: Vec<_> = [("pg_namespace", CAMBIUM_SCHEMA)]
+        .into_iter()
+        .chain(members)
+        .map(|member| (EXTENSION, member))
+        .collect();
+    if let Some(extension) = context
+        .catalog
+        .vector_schema(context.session)
+        .and_then(|home| home.vector_extension)
+    {
+        let classes = OperatorClass::ALL
+            .map(OperatorClass::facts)
+            .into_iter()
+            .filter(|class| class.input == oid::VECTOR);
+        let classes = classes.flat_map(|class| [("pg_opclass", class.oid), ("pg_opfamily", class.family)]);
+        let types = [("pg_type", oid::VECTOR), ("pg_type", oid::VECTOR_ARRAY)];
+        members.extend(classes.chain(types).map(|member| (extension, member)));
+    }
+    for (extension, (catalog, member)) in members {
         rows.row([
             ("classid", class(catalog)),
             ("objid", id(member)),
             ("refclassid", class("pg_extension")),
-            ("refobjid", id(EXTENSION)),
+            ("refobjid", id(extension)),
             ("deptype", text("e")),
         ]);
     }

@@ -119,7 +119,7 @@ pub async fn rows(
             let _is_filled = schema::fill(name, &mut builder, &context)
                 || dependencies::fill(name, &mut builder, &context)
                 || routines::fill(name, &mut builder, &context)
-                || operator_classes::fill(name, &mut builder)
+                || operator_classes::fill(name, &mut builder, &context)
                 || monitoring::fill(name, &mut builder, &context)
                 || objects::fill(name, &mut builder, &context)
                 || activity::fill(name, &mut builder, &context);

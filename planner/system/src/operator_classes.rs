@@ -1,4 +1,4 @@
-//! The default operator class of each type: pg_opclass, pg_opfamily. Indexes and partition keys here have no other.
+//! Operator classes: pg_opclass, pg_opfamily. B-trees and partition keys have only the default class of each type.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,8 @@ use storage::Datum;
 
 use super::builder::{Builder, id, text};
 use super::schema::BTREE;
-use crate::catalog::{BOOTSTRAP_ROLE, PG_CATALOG};
+use crate::SystemContext;
+use crate::catalog::{BOOTSTRAP_ROLE, IndexMethod, OperatorClass, PG_CATALOG};
 use crate::types::{self, oid, reg};
 
 /// OID of the access method `hash`.
@@ -72,11 +73,44 @@ const CLASSES: &[(u32, u32, u32, &str, u32, &str)] = &[
 ];
 
 /// Fills one of these relations; `false` if it is not one of them.
-pub(super) fn fill(name: &str, rows: &mut Builder) -> bool {
+pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
         "pg_opclass" => classes(rows),
         "pg_opfamily" => families(rows),
         _ => return false,
+    }
+    for class in OperatorClass::ALL.map(OperatorClass::facts) {
+        let (method, schema) = match (class.input, context.catalog.vector_schema(context.session)) {
+            (oid::VECTOR, None) => continue,
+            (oid::VECTOR, Some(schema)) => (
+                IndexMethod::Hnsw {
+                    m: 0,
+                    ef_construction: 0,
+                }
+                .oid(),
+                schema.id,
+            ),
+            _ => (IndexMethod::Gin.oid(), PG_CATALOG),
+        };
+        match name {
+            "pg_opclass" => rows.row([
+                ("oid", id(class.oid)),
+                ("opcmethod", id(method)),
+                ("opcname", text(class.name)),
+                ("opcnamespace", id(schema)),
+                ("opcowner", id(BOOTSTRAP_ROLE)),
+                ("opcfamily", id(class.family)),
+                ("opcintype", id(class.input)),
+                ("opcdefault", Datum::Bool(class.is_default)),
+            ]),
+            _ => rows.row([
+                ("oid", id(class.family)),
+                ("opfmethod", id(method)),
+                ("opfname", text(class.name)),
+                ("opfnamespace", id(schema)),
+                ("opfowner", id(BOOTSTRAP_ROLE)),
+            ]),
+        }
     }
     true
 }

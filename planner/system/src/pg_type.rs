@@ -70,13 +70,24 @@ pub(super) fn shown_default(context: &SystemContext<'_>, type_oid: u32, domain: 
 /// pg_type
 pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
     let is_wanted = |id: u32| context.only.as_ref().is_none_or(|only| only.binary_search(&id).is_ok());
-    for info in types::all().iter().filter(|info| is_wanted(info.oid)) {
-        let mut values = common(
-            info.oid,
-            info.name,
-            (PG_CATALOG, BOOTSTRAP_ROLE),
-            &Physical::of(info.oid),
+    let vector_schema = context.catalog.vector_schema(context.session);
+    if vector_schema.is_some() && is_wanted(oid::BIT) {
+        // pgvector's clients look this type up when they connect. Using it raises 0A000.
+        let mut values = common(oid::BIT, "bit", (PG_CATALOG, BOOTSTRAP_ROLE), &Physical::of(oid::BYTEA));
+        values.retain(|(column, _)| *column != "typarray");
+        rows.row(
+            values
+                .into_iter()
+                .chain([("typtype", text("b")), ("typcategory", text("V"))]),
         );
+    }
+    for info in types::all().iter().filter(|info| is_wanted(info.oid)) {
+        let schema = match (types::vector::is_among([info.oid]), vector_schema) {
+            (false, _) => PG_CATALOG,
+            (true, Some(home)) => home.id,
+            (true, None) => continue,
+        };
+        let mut values = common(info.oid, info.name, (schema, BOOTSTRAP_ROLE), &Physical::of(info.oid));
         values.extend(functions_of(info.oid));
         values.extend([
             ("typtype", letter(info.kind)),

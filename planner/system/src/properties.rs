@@ -4,7 +4,7 @@ use storage::Datum;
 
 use super::schema::{BTREE, part_oid};
 use super::{deparse, signature};
-use crate::catalog::{Catalog, Index, Relation, RelationKind, UserTypeKind};
+use crate::catalog::{Catalog, Index, IndexMethod, Relation, RelationKind, UserTypeKind};
 use crate::eval::SessionView;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
@@ -14,14 +14,20 @@ pub(super) fn of_method(method: Option<u32>, property: &str) -> Datum {
     match property {
         "can_order" | "can_unique" | "can_multi_col" | "can_include" if method == Some(BTREE) => Datum::Bool(true),
         "can_exclude" if method == Some(BTREE) => Datum::Bool(false),
+        "can_order" | "can_unique" | "can_multi_col" | "can_include" | "can_exclude"
+            if method == Some(IndexMethod::Gin.oid()) =>
+        {
+            Datum::Bool(property == "can_multi_col")
+        }
         _ => Datum::Null,
     }
 }
 
 /// `pg_index_has_property`
-pub(super) fn of_index(property: &str) -> Datum {
+pub(super) fn of_index(index: &Index, property: &str) -> Datum {
     match property {
-        "index_scan" | "backward_scan" => Datum::Bool(true),
+        "index_scan" => Datum::Bool(true),
+        "backward_scan" => Datum::Bool(index.method.is_btree()),
         "bitmap_scan" | "clusterable" => Datum::Bool(false),
         _ => Datum::Null,
     }
@@ -33,13 +39,18 @@ pub(super) fn of_column(index: &Index, number: usize, property: &str) -> Datum {
         return Datum::Null;
     }
     match (property, index.keys.get(number - 1)) {
+        ("distance_orderable", _) => Datum::Bool(matches!(index.method, IndexMethod::Hnsw { .. })),
+        (
+            "asc" | "desc" | "nulls_first" | "nulls_last" | "search_array" | "search_nulls" | "returnable"
+            | "orderable",
+            _,
+        ) if !index.method.is_btree() => Datum::Bool(false),
         ("asc", Some(key)) => Datum::Bool(!key.descending),
         ("desc", Some(key)) => Datum::Bool(key.descending),
         ("nulls_first", Some(key)) => Datum::Bool(key.nulls_first),
         ("nulls_last", Some(key)) => Datum::Bool(!key.nulls_first),
         ("search_array" | "search_nulls", Some(_)) | ("returnable", _) => Datum::Bool(true),
         ("orderable", key) => Datum::Bool(key.is_some()),
-        ("distance_orderable", _) => Datum::Bool(false),
         _ => Datum::Null,
     }
 }
@@ -71,6 +82,9 @@ pub(super) fn describe(
             .get(&id)
             .map(|database| format!("database {}", database.name)),
         Some("pg_authid") => catalog.roles.get(&id).map(|role| format!("role {}", role.name)),
+        Some("pg_extension") if catalog.schemas.values().any(|home| home.vector_extension == Some(id)) => {
+            Some("extension vector".to_owned())
+        }
         Some("pg_extension") => Some(format!("extension {}", super::EXTENSION_NAME)),
         Some("pg_constraint") => names.constraint(id),
         Some("pg_attrdef") => names.default(id),

@@ -27,17 +27,22 @@ pub(super) fn namespace(function: &str) -> u32 {
 
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
+    let has_vectors = context.catalog.vector_schema(context.session).is_some();
+    let exists = |types: &[u32]| has_vectors || !types::vector::is_among(types.iter().copied());
+    let built_in = functions::all()
+        .iter()
+        .filter(|function| exists(function.args) && exists(&[function.returns]));
     match name {
         "pg_type" => pg_type::fill(rows, context),
         "pg_enum" => pg_type::enums(rows, context),
         "pg_proc" => {
-            pg_proc(rows);
+            pg_proc(rows, built_in);
             users_functions(rows, context);
         }
-        "pg_operator" => pg_operator(rows),
-        "pg_cast" => pg_cast(rows),
-        "pg_aggregate" => pg_aggregate(rows),
-        "pg_am" => pg_am(rows),
+        "pg_operator" => pg_operator(rows, exists),
+        "pg_cast" => pg_cast(rows, exists),
+        "pg_aggregate" => pg_aggregate(rows, built_in),
+        "pg_am" => pg_am(rows, has_vectors),
         "pg_language" => pg_language(rows),
         "pg_collation" => pg_collation(rows),
         _ => return false,
@@ -45,8 +50,8 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
     true
 }
 
-fn pg_proc(rows: &mut Builder) {
-    for function in functions::all() {
+fn pg_proc(rows: &mut Builder, built_in: impl Iterator<Item = &'static &'static Function>) {
+    for function in built_in {
         let last = function.args.last().copied().filter(|_| function.variadic);
         let values = [
             ("oid", id(function.oid)),
@@ -229,8 +234,11 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
     }
 }
 
-fn pg_operator(rows: &mut Builder) {
-    for operator in functions::all_operators() {
+fn pg_operator(rows: &mut Builder, exists: impl Fn(&[u32]) -> bool) {
+    for operator in functions::all_operators()
+        .iter()
+        .filter(|operator| exists(&[operator.left]))
+    {
         rows.row([
             ("oid", id(operator.oid)),
             ("oprname", text(operator.name)),
@@ -247,9 +255,13 @@ fn pg_operator(rows: &mut Builder) {
     }
 }
 
-fn pg_cast(rows: &mut Builder) {
+fn pg_cast(rows: &mut Builder, exists: impl Fn(&[u32]) -> bool) {
     use functions::{CastContext, CastMethod};
-    for (i, cast) in functions::all_casts().iter().enumerate() {
+    for (i, cast) in functions::all_casts()
+        .iter()
+        .filter(|cast| exists(&[cast.source, cast.target]))
+        .enumerate()
+    {
         rows.row([
             // PostgreSQL's casts have OIDs of no meaning to clients; these are ours.
             ("oid", id(10_000 + i as u32)),
@@ -276,11 +288,8 @@ fn pg_cast(rows: &mut Builder) {
     }
 }
 
-fn pg_aggregate(rows: &mut Builder) {
-    for function in functions::all()
-        .iter()
-        .filter(|function| function.kind == FunctionKind::Aggregate)
-    {
+fn pg_aggregate(rows: &mut Builder, built_in: impl Iterator<Item = &'static &'static Function>) {
+    for function in built_in.filter(|function| function.kind == FunctionKind::Aggregate) {
         // The kind, and the number of arguments before WITHIN GROUP.
         let (kind, direct) = match function.name {
             "mode" => ("o", 0),
@@ -296,8 +305,25 @@ fn pg_aggregate(rows: &mut Builder) {
     }
 }
 
-fn pg_am(rows: &mut Builder) {
-    for (number, name, kind) in [(2, "heap", "t"), (403, "btree", "i"), (405, "hash", "i")] {
+fn pg_am(rows: &mut Builder, has_vectors: bool) {
+    let hnsw = has_vectors.then_some((
+        crate::catalog::IndexMethod::Hnsw {
+            m: 0,
+            ef_construction: 0,
+        }
+        .oid(),
+        "hnsw",
+        "i",
+    ));
+    for (number, name, kind) in [
+        (2, "heap", "t"),
+        (403, "btree", "i"),
+        (405, "hash", "i"),
+        (2742, "gin", "i"),
+    ]
+    .into_iter()
+    .chain(hnsw)
+    {
         rows.row([("oid", id(number)), ("amname", text(name)), ("amtype", text(kind))]);
     }
 }

@@ -239,7 +239,7 @@ fn classes(rows: &mut Builder, context: &SystemContext<'_>) {
                 ("relname", text(&index.name)),
                 ("relnamespace", id(relation.schema)),
                 ("relowner", id(relation.owner)),
-                ("relam", id(BTREE)),
+                ("relam", id(index.method.oid())),
                 ("relfilenode", id(if relation.is_partitioned() { 0 } else { index.id })),
                 ("reltuples", statistics::entry_count(relation, index)),
                 ("relhassubclass", Datum::Bool(has_partitions(context, relation, index))),

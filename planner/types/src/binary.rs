@@ -39,6 +39,7 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
             output_text(value, session, out)?;
         }
         Datum::Text(value) | Datum::Json(value) => output_text(value, session, out)?,
+        Datum::Bytea(value) if ty.oid == oid::VECTOR => crate::vector::send(value, out),
         Datum::Bytea(value) => out.extend(value.iter()),
         Datum::Date(value) => out.extend(value.to_be_bytes()),
         Datum::TimeTz(micros, west) => {
@@ -234,6 +235,7 @@ impl<'a> Reader<'a> {
             oid::NAME => Datum::Text(character::fit_name(&self.text(session)?).into()),
             oid::CHAR => Datum::Text(character::char_of_byte(self.take::<1>()?[0])),
             oid::BYTEA => Datum::Bytea(bytes::Bytes::copy_from_slice(self.rest())),
+            oid::VECTOR => crate::vector::receive(self.rest())?,
             oid::JSON => super::input(Type::JSON, &self.text(session)?, session)?,
             oid::JSONB => Datum::Jsonb(Jsonb::parse(&self.versioned_text("jsonb", session)?)?),
             oid::JSONPATH => super::input(Type::JSONPATH, &self.versioned_text("jsonpath", session)?, session)?,

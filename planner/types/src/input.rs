@@ -47,6 +47,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datu
         oid::NAME => Datum::Text(character::fit_name(checked(text)?).into()),
         oid::CHAR => Datum::Text(character::parse_char(text)),
         oid::BYTEA => Datum::Bytea(bytes::parse_bytea(text)?),
+        oid::VECTOR => crate::vector::parse(text)?,
         oid::UUID => Datum::Uuid(bytes::parse_uuid(text)?),
         oid::JSON => {
             storage::jsonb::validate(text)?;

@@ -52,6 +52,7 @@ pub fn modifier_in(type_oid: u32, numbers: &[i32]) -> SqlResult<i32> {
             Ok(precision.min(SECONDS_PRECISION_MAX))
         }
         oid::INTERVAL => interval::modifier_in(numbers),
+        oid::VECTOR => super::vector::modifier(numbers),
         _ => match super::element_of(type_oid) {
             Some(element) => modifier_in(element, numbers),
             None => Err(SqlError::new(
@@ -121,7 +122,7 @@ pub fn modifier_out(type_oid: u32, modifier: i32) -> String {
             numeric_parts(modifier).map_or(String::new(), |(precision, scale)| format!("({precision},{scale})"))
         }
         oid::VARCHAR | oid::BPCHAR => character_length(modifier).map_or(String::new(), |length| format!("({length})")),
-        oid::TIME | oid::TIMETZ | oid::TIMESTAMP | oid::TIMESTAMPTZ => format!("({modifier})"),
+        oid::TIME | oid::TIMETZ | oid::TIMESTAMP | oid::TIMESTAMPTZ | oid::VECTOR => format!("({modifier})"),
         oid::INTERVAL => interval::modifier_out(modifier),
         _ => String::new(),
     }
@@ -155,6 +156,10 @@ pub fn apply_modifier(datum: Datum, ty: Type, explicit: bool) -> SqlResult<Datum
         (oid::TIMESTAMP, Datum::Timestamp(micros)) => Datum::Timestamp(round_timestamp(micros, modifier)),
         (oid::TIMESTAMPTZ, Datum::TimestampTz(micros)) => Datum::TimestampTz(round_timestamp(micros, modifier)),
         (oid::INTERVAL, Datum::Interval(value)) => Datum::Interval(fit_interval(value, modifier)?),
+        (oid::VECTOR, Datum::Bytea(bytes)) => {
+            super::vector::check_dimensions(bytes.len() / 4, modifier as usize)?;
+            Datum::Bytea(bytes)
+        }
         (array_type, Datum::Array(array)) => match super::element_of(array_type) {
             Some(element) if !array.elements.is_empty() => {
                 let element = Type::with_modifier(element, modifier);

@@ -41,6 +41,7 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Str
         }
         Datum::Text(value) if ty.oid == oid::CHAR => character::write_char(value, out),
         Datum::Text(value) | Datum::Json(value) => out.push_str(value),
+        Datum::Bytea(value) if ty.oid == oid::VECTOR => crate::vector::write(value, out),
         Datum::Bytea(value) => {
             if session.style().bytea_escape {
                 bytes::write_escape(value, out);

@@ -189,7 +189,9 @@ pub fn write(type_oid: u32, value: u32, session: &dyn SessionFacts, out: &mut St
         return;
     }
     let found = match type_oid {
-        oid::REGTYPE if super::info(value).is_some() => Some(format_type(Type::new(value))),
+        oid::REGTYPE if super::info(value).is_some() => {
+            crate::vector::qualified_name(Type::new(value), session).or_else(|| Some(format_type(Type::new(value))))
+        }
         oid::REGTYPE if super::user::is_array(value) => super::element_of(value)
             .and_then(|element| session.object_name(oid::REGTYPE, element))
             .map(|name| format!("{name}[]")),

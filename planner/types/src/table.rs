@@ -86,8 +86,13 @@ const fn entry(
 static BY_OID: LazyLock<HashMap<u32, &'static TypeInfo, ahash::RandomState>> =
     LazyLock::new(|| TYPES.iter().map(|info| (info.oid, info)).collect());
 
-static BY_NAME: LazyLock<HashMap<&'static str, &'static TypeInfo, ahash::RandomState>> =
-    LazyLock::new(|| TYPES.iter().map(|info| (info.name, info)).collect());
+static BY_NAME: LazyLock<HashMap<&'static str, &'static TypeInfo, ahash::RandomState>> = LazyLock::new(|| {
+    TYPES
+        .iter()
+        .filter(|info| !super::vector::is_among([info.oid]))
+        .map(|info| (info.name, info))
+        .collect()
+});
 
 /// Every built-in type, by OID.
 pub fn all() -> &'static [TypeInfo] {
@@ -275,4 +280,6 @@ static TYPES: &[TypeInfo] = &[
     entry(5077, "anycompatible", "anycompatible", 4, b'P', 0, 0, b"pip", 0),
     entry(5078, "anycompatiblearray", "anycompatiblearray", -1, b'P', 0, 0, b"pdx", 0),
     entry(5079, "anycompatiblenonarray", "anycompatiblenonarray", 4, b'P', 0, 0, b"pip", 0),
+    entry(9300, "vector", "vector", -1, b'U', 0, 9305, b"bie", 0),
+    entry(9305, "_vector", "vector[]", -1, b'A', 9300, 0, b"bix", 0),
 ];

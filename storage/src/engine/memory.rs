@@ -16,7 +16,7 @@ pub struct MemoryUse {
 
 impl Engine {
     /// The whole budget, followed by its parts.
-    pub fn memory_use(&self) -> [MemoryUse; 7] {
+    pub fn memory_use(&self) -> [MemoryUse; 8] {
         let limits = memory::limits();
         let (heap, (cache, memtables)) = (heap::allocated(), self.resources.used_bytes());
         let parts = [
@@ -27,6 +27,7 @@ impl Engine {
             ("queries", memory::granted(Purpose::Queries), limits.pool),
             ("writes", memory::granted(Purpose::Writes), limits.pool),
             ("locks", memory::granted(Purpose::Locks), limits.pool),
+            ("vector indexes", memory::granted(Purpose::Indexes), limits.pool),
         ];
         parts.map(|(part, used_bytes, limit_bytes)| MemoryUse {
             part,

@@ -38,7 +38,7 @@ mod parts_law;
 #[cfg(test)]
 mod tests;
 
-pub use cache::{Column, ReadCache, Segment, Stretch, Ticket, Walked, Written};
+pub use cache::{Column, ReadCache, Segment, Stretch, Ticket, Walked, Watch, Written};
 pub use chain::Unapplied;
 pub use clear::Clears;
 pub use collect::{NewVersion, check_family, collect_key, consolidate, is_removal, keys_below, keys_with_garbage};

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use tests::cluster::Cluster;
 use tests::{Server, is_missing};
 
 fn sources(language: &str) -> PathBuf {
@@ -57,6 +58,30 @@ fn psycopg() -> Result<()> {
 #[test]
 fn sqlalchemy_and_django() -> Result<()> {
     python_program("psycopg, sqlalchemy, django", "tools.py")
+}
+
+#[test]
+fn pgvector() -> Result<()> {
+    python_program("psycopg, sqlalchemy, numpy, pgvector", "vectors.py")
+}
+
+#[tokio::test]
+async fn the_document_api_keeps_to_its_description() -> Result<()> {
+    let program = installed("CAMBIUM_PYTHON", "python").join("bin/schemathesis");
+    if is_missing("schemathesis", Command::new(&program).arg("--version")) {
+        return Ok(());
+    }
+    let cluster = Cluster::alone(&[]).await?;
+    let table = r#"CREATE TABLE cart (id text PRIMARY KEY, doc jsonb); INSERT INTO cart VALUES ('0', '{"0": [1]}')"#;
+    cluster.connect(1).await?.batch_execute(table).await?;
+    let description = format!("http://127.0.0.1:{}/v1/openapi.json", cluster.http_port(1));
+    let mut command = Command::new(program);
+    command
+        .current_dir(cluster.directory())
+        .arg("--config-file")
+        .arg(sources("python").join("schemathesis.toml"));
+    run(command.args(["run", &description, "--seed", "1", "--max-examples", "15"]))?;
+    cluster.finish().await
 }
 
 #[test]

@@ -186,3 +186,104 @@ async fn explain_says_why_a_lock_is_wider() -> Result<()> {
     }
     cluster.finish().await
 }
+
+#[tokio::test]
+async fn a_gin_index_adds_no_wait_and_logs_the_entries_of_the_change() -> Result<()> {
+    let mut cluster = Cluster::alone(&["--shards", "1"]).await?;
+    let (one, two) = (cluster.connect(1).await?, cluster.connect(1).await?);
+    two.batch_execute("SET lock_timeout = 1").await?;
+    one.batch_execute(&format!("{TABLE}; CREATE INDEX ON trip USING gin (doc)"))
+        .await?;
+    // An increment is left out: the index must know the sum, so it locks the number.
+    for statement in SIDE_BY_SIDE.iter().filter(|statement| !statement.contains("visits")) {
+        let [first, second] = spelled(statement);
+        let before = logged_bytes(&cluster).await?;
+        one.batch_execute(&format!("BEGIN; {first}")).await?;
+        two.batch_execute(&second).await.context(*statement)?;
+        one.batch_execute("COMMIT").await?;
+        let logged = logged_bytes(&cluster).await? - before;
+        ensure!(logged < LOGGED_BYTES_MAX, "{statement} logs {logged} bytes");
+    }
+    for statement in IN_TURN {
+        one.batch_execute(&spelled(statement).join(";")).await?;
+    }
+    cluster.stop(1).await?;
+    tests::check(&cluster.data(1)).map(drop)
+}
+
+#[tokio::test]
+async fn appends_keep_the_elements_that_they_do_not_read() -> Result<()> {
+    let Some(postgres) = Postgres::start().await? else {
+        return Ok(());
+    };
+    let mut cluster = Cluster::alone(&[]).await?;
+    let (client, judge) = (cluster.connect(1).await?, postgres.connect().await?);
+    let more = "ALTER TABLE trip ADD other jsonb DEFAULT '{}', ADD list jsonb; UPDATE trip SET list = doc->'notes'";
+    let digests = "SELECT md5(trip::text) FROM trip";
+    for statement in [
+        TABLE,
+        more,
+        "UPDATE trip SET doc = jsonb_set(doc, '{notes}', doc->'notes' || '{\"n\": 0}')",
+        "UPDATE trip SET doc['notes'] = coalesce(doc['notes'], '[]') || '[1, [2]]'",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || '[]'",
+        "UPDATE trip SET doc = jsonb_insert(doc, '{notes,-1}', '[3]', true), list = list || '4'",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || (doc->'notes'->0)",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || '5' WHERE jsonb_array_length(doc->'notes') > 2000",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || '6', doc['count'] = to_jsonb(jsonb_array_length(doc->'notes'))",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || '7', other = jsonb_set(other, '{a}', NULL)",
+        "BEGIN; UPDATE trip SET list = list || '8'; UPDATE trip SET list = list - 0; SAVEPOINT s;
+         UPDATE trip SET list = list || '9'; ROLLBACK TO s; UPDATE trip SET list = list || '10'; COMMIT",
+        "UPDATE trip SET doc['seats'] = doc->'seats' || '[1]'",
+        "UPDATE trip SET doc['none'] = coalesce(doc->'none', '[]') || '1'",
+        "UPDATE trip SET doc['notes'] = doc->'notes' || NULL::jsonb",
+    ] {
+        client.batch_execute(statement).await.context(statement)?;
+        judge.batch_execute(statement).await?;
+        let found: String = client.query_one(digests, &[]).await?.get(0);
+        assert_eq!(
+            found,
+            judge.query_one(digests, &[]).await?.get::<_, &str>(0),
+            "{statement}"
+        );
+    }
+    cluster.kill(1)?;
+    cluster.restart(1).await?;
+    let found: String = cluster.connect(1).await?.query_one(digests, &[]).await?.get(0);
+    assert_eq!(found, judge.query_one(digests, &[]).await?.get::<_, &str>(0));
+    cluster.finish().await
+}
+
+#[tokio::test]
+async fn under_column_locks_the_time_stamp_of_the_last_commit_stays() -> Result<()> {
+    let cluster = Cluster::alone(&[]).await?;
+    let (one, two) = (cluster.connect(1).await?, cluster.connect(1).await?);
+    two.batch_execute("SET lock_timeout = 1").await?;
+    let more = "ALTER TABLE trip ADD at timestamptz, ADD local timestamp(3), SET (lock_granularity = column)";
+    one.batch_execute(&format!("{TABLE}; {more}")).await?;
+    for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {
+        let [first, second] = spelled(&format!(
+            "BEGIN ISOLATION LEVEL {level};
+             UPDATE trip SET doc['seats']['KEY'] = to_jsonb(now()), at = now(), local = CURRENT_TIMESTAMP WHERE id = 1"
+        ));
+        one.batch_execute(&first).await?;
+        two.batch_execute(&format!("{second}; COMMIT")).await.context(level)?;
+        one.batch_execute("COMMIT").await?;
+        let is_last = "SELECT to_jsonb(at) = doc#>'{seats,x}' AND local = at::timestamp(3) FROM trip";
+        ensure!(two.query_one(is_last, &[]).await?.get::<_, bool>(0), "{level}");
+    }
+    one.batch_execute("BEGIN; UPDATE trip SET at = now()").await?;
+    for reader in [
+        "at = now() WHERE at IS NOT NULL",
+        "at = now() RETURNING at",
+        "at = '2030-01-01'",
+    ] {
+        let error = two.batch_execute(&format!("UPDATE trip SET {reader}")).await.err();
+        assert_eq!(
+            error.as_ref().and_then(|error| Some(error.code()?.code())),
+            Some("55P03"),
+            "{reader}"
+        );
+    }
+    one.batch_execute("COMMIT").await?;
+    cluster.finish().await
+}

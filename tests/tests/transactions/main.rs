@@ -3,6 +3,7 @@
 mod added_columns;
 mod additions;
 mod anomalies;
+mod concurrent_index;
 mod everyday_updates;
 mod foreign_keys;
 mod granularity;

@@ -2,6 +2,7 @@
 
 pub(crate) mod additions;
 pub(crate) mod buffer;
+pub(crate) mod column_feed;
 mod export;
 pub(crate) mod finish;
 pub(crate) mod interrupt;

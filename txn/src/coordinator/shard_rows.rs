@@ -49,11 +49,11 @@ const SEGMENT_ROWS_MIN: usize = 128;
 /// What is left of some of a shard's rows in a range of a table, at the snapshot of the statement that asked for it.
 #[derive(Clone)]
 pub struct ShardRows {
-    stored: Stored,
+    pub(super) stored: Stored,
     /// `None` if the statement runs on another node, which keeps its snapshot and stops who reads for it.
     scan: Option<Arc<OpenScan>>,
-    table: TableId,
-    at: Timestamp,
+    pub(super) table: TableId,
+    pub(super) at: Timestamp,
     from: Bytes,
     to: Bytes,
 }
@@ -86,6 +86,13 @@ pub struct Shares {
     /// By node, in order.
     by_node: Vec<(NodeId, Share)>,
     scan: Arc<OpenScan>,
+}
+
+/// Whether the rows of one shard are opened in several parts.
+#[derive(Clone, Copy)]
+enum Cut {
+    ForThreads,
+    Never,
 }
 
 /// Why a visit ended early.
@@ -241,7 +248,16 @@ pub(crate) async fn parts(
     ranges: &[KeyRange],
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     match whole(inner, table, ranges).await? {
-        Some((whole, scan)) => open(&inner.node, inner.asker(), &whole, Some(&scan), LAG_MAX).await,
+        Some((whole, scan)) => {
+            open(
+                &inner.node,
+                inner.asker(),
+                &whole,
+                Some(&scan),
+                (LAG_MAX, Cut::ForThreads),
+            )
+            .await
+        }
         None => Ok(None),
     }
 }
@@ -256,6 +272,11 @@ pub(crate) async fn shares(
     if inner.node.peers().is_empty() {
         return Ok(None);
     }
+    let shares = divide(inner, table, ranges).await?;
+    Ok(shares.filter(|shares| shares.by_node.iter().any(|(node, _)| *node != shares.here())))
+}
+
+async fn divide(inner: &Arc<Inner>, table: TableId, ranges: &[KeyRange]) -> Result<Option<Shares>, TxnError> {
     let Some((whole, scan)) = whole(inner, table, ranges).await? else {
         return Ok(None);
     };
@@ -271,9 +292,6 @@ pub(crate) async fn shares(
         }
         // Without a leader that is known this node looks for one.
         shards.entry(reader.unwrap_or(here)).or_default().push(*shard);
-    }
-    if shards.keys().all(|node| *node == here) {
-        return Ok(None);
     }
     let share = |(node, shards)| {
         let share = Share {
@@ -329,11 +347,11 @@ async fn open(
     asker: Asker<'_>,
     share: &Share,
     scan: Option<&Arc<OpenScan>>,
-    lag_max: Duration,
+    how: (Duration, Cut),
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     let mut share = share.clone();
     loop {
-        match open_parts(node, asker, &share, scan, lag_max).await {
+        match open_parts(node, asker, &share, scan, how).await {
             // It was split: the shards that own its rows now have all it had at the snapshot.
             Err(TxnError::Moved { shard }) => {
                 let owners = node.placement.owners_after(shard, asker.interrupt).await?;
@@ -350,7 +368,7 @@ async fn open_parts(
     asker: Asker<'_>,
     share: &Share,
     scan: Option<&Arc<OpenScan>>,
-    lag_max: Duration,
+    (lag_max, cut): (Duration, Cut),
 ) -> Result<Option<Vec<ShardRows>>, TxnError> {
     let mut parts = Vec::new();
     for (from, to) in &share.ranges {
@@ -378,7 +396,10 @@ async fn open_parts(
             .div_ceil((share.ranges.len() * share.shards.len()).max(1));
         for stored in found {
             let Some(stored) = stored else { return Ok(None) };
-            let cuts = mvcc::cut_rows(&stored.view(), (from, to), pieces)?;
+            let cuts = match cut {
+                Cut::ForThreads => mvcc::cut_rows(&stored.view(), (from, to), pieces)?,
+                Cut::Never => Vec::new(),
+            };
             let mut cuts: Vec<Bytes> = cuts.iter().map(|cut| stored.facts.cache.align(cut)).collect();
             // Segments may have changed between two of them.
             cuts.retain(|cut| cut > from);
@@ -420,11 +441,50 @@ impl Shares {
     /// What waiting for writers below the snapshot reports. `None`: this node has no replica, or it lags.
     pub async fn open(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
         let inner = &self.scan.0;
-        open(&inner.node, inner.asker(), share, Some(&self.scan), SHARE_LAG_MAX).await
+        open(
+            &inner.node,
+            inner.asker(),
+            share,
+            Some(&self.scan),
+            (SHARE_LAG_MAX, Cut::ForThreads),
+        )
+        .await
+    }
+
+    /// As [`Self::open`], in one part for each shard.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn open_uncut(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
+        let inner = &self.scan.0;
+        open(
+            &inner.node,
+            inner.asker(),
+            share,
+            Some(&self.scan),
+            (SHARE_LAG_MAX, Cut::Never),
+        )
+        .await
     }
 }
 
 impl crate::Transaction {
+    /// As [`shares`](Self::shares) of a whole table, also if this node leads all its shards.
+    ///
+    /// # Errors
+    /// What drawing the snapshot reports.
+    pub async fn whole_shards(&self, table: TableId) -> Result<Option<Shares>, TxnError> {
+        divide(&self.inner, table, &[KeyRange::default()]).await
+    }
+
+    /// The timestamp of the snapshot, which is drawn if there is none yet.
+    ///
+    /// # Errors
+    /// What drawing it reports.
+    pub async fn snapshot(&self) -> Result<u64, TxnError> {
+        self.inner.snapshot().await
+    }
+
     /// As [`parts`](Self::parts) of a whole table, in key order; `None` also if it has several shards.
     ///
     /// # Errors
@@ -445,11 +505,23 @@ impl Node {
     /// # Errors
     /// As [`Shares::open`].
     pub async fn open_share(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
+        self.open_for_peer(share, Cut::ForThreads).await
+    }
+
+    /// As [`Self::open_share`], in one part for each shard.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn open_share_uncut(&self, share: &Share) -> Result<Option<Vec<ShardRows>>, TxnError> {
+        self.open_for_peer(share, Cut::Never).await
+    }
+
+    async fn open_for_peer(&self, share: &Share, cut: Cut) -> Result<Option<Vec<ShardRows>>, TxnError> {
         let interrupt = Interrupt::default();
         let asker = Asker {
             owner: share.owner,
             interrupt: &interrupt,
         };
-        open(&self.inner, asker, share, None, SHARE_LAG_MAX).await
+        open(&self.inner, asker, share, None, (SHARE_LAG_MAX, cut)).await
     }
 }

@@ -187,6 +187,14 @@ impl Transaction {
         }
     }
 
+    /// Whether [`get`](Self::get) and [`scan`](Self::scan) are sure to see what was committed at a timestamp.
+    ///
+    /// # Errors
+    /// As [`begin_statement`](Self::begin_statement).
+    pub async fn sees(&self, at: u64) -> Result<bool, TxnError> {
+        Ok(self.reads_under_locks() || self.inner.snapshot().await? >= at)
+    }
+
     /// Makes this statement's earlier writes visible to the rest of it (data-modifying CTEs, AFTER actions of foreign keys).
     pub fn next_command(&self) {
         self.inner.state.lock().command += 1;
@@ -403,7 +411,7 @@ impl Transaction {
         state::note_version(&mut self.inner.state.lock().expects, table, version);
     }
 
-    /// Gives a table a new version at commit: its definition is changed. Needs ACCESS EXCLUSIVE.
+    /// Gives a table a new version at commit: its definition is changed. Needs a lock that keeps out other such changes.
     ///
     /// # Errors
     /// As [`write`](Self::write).

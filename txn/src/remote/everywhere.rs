@@ -144,6 +144,30 @@ impl Transaction {
         self.inner.node.all_locks().await
     }
 
+    /// The transactions that may have written to a table; `None` if the leader of one of its shards did not answer.
+    pub async fn writers_of(&self, table: TableId) -> Option<std::collections::HashSet<u64>> {
+        let locks = self.all_locks().await;
+        if self
+            .leaders_of(table, None)
+            .iter()
+            .any(|leader| locks.silent.contains(leader))
+        {
+            return None;
+        }
+        let writes = |entry: &&LockEntry| {
+            let is_writing = matches!(entry.mode, crate::Mode::RowExclusive | crate::Mode::TableExclusive);
+            entry.granted && is_writing && entry.name == crate::LockName::Table(table)
+        };
+        Some(
+            locks
+                .found
+                .iter()
+                .filter(writes)
+                .map(|entry| entry.transaction)
+                .collect(),
+        )
+    }
+
     /// The nodes that lead the shards of a table, or that of one of its rows, as far as is known; none if this one is alone. For a
     /// statement that reads the past, the nodes whose replicas it reads.
     pub fn leaders_of(&self, table: TableId, key: Option<&Key>) -> Vec<NodeId> {

@@ -149,6 +149,12 @@ pub static SETTINGS: &[Setting] = &[
         "4096",
     ),
     user("hash_mem_multiplier", Kind::Real(1.0, 1000.0, Unit::None), "2"),
+    user("hnsw.ef_search", Kind::Integer(1, 1000, Unit::None), "40"),
+    user(
+        "hnsw.max_scan_tuples",
+        Kind::Integer(1, 2147483647, Unit::None),
+        "20000",
+    ),
     user(
         "idle_in_transaction_session_timeout",
         Kind::Integer(0, 2147483647, Unit::Milliseconds),

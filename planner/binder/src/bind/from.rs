@@ -623,7 +623,10 @@ impl Binder<'_> {
         if function.over.is_some() || function.filter.is_some() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"OVER\"").at(position));
         }
-        let known = crate::functions::by_name(&name);
+        let known = match self.is_hidden_by_user(&name) {
+            true => &[],
+            false => crate::functions::by_name(&name),
+        };
         let only = |kind: FunctionKind| !known.is_empty() && known.iter().all(|candidate| candidate.kind == kind);
         if only(FunctionKind::Aggregate) {
             return Err(SqlError::new(

@@ -56,6 +56,7 @@ mod sample;
 mod scope;
 mod select;
 mod setop;
+mod sql_json;
 mod srf;
 mod statement;
 mod subst;
@@ -67,6 +68,7 @@ mod window;
 mod writer;
 
 use expr::expr_column;
+pub(crate) use expr::plain_args;
 pub use target::column_name;
 
 pub use binder::Binder;
@@ -77,4 +79,17 @@ pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};
 
 /// Built-in functions that a user's function of the same name hides. Neither PostgreSQL 15 nor the first release has them, so
 /// applications may have defined them in their own way.
-pub(crate) const YIELDING: [&str; 2] = ["jsonb_merge_patch", "jsonb_patch"];
+pub(crate) const YIELDING: [&str; 12] = [
+    "json_agg_strict",
+    "json_object_agg_strict",
+    "json_object_agg_unique",
+    "json_object_agg_unique_strict",
+    "jsonb_agg_strict",
+    "jsonb_matches_schema",
+    "jsonb_merge_patch",
+    "jsonb_object_agg_strict",
+    "jsonb_object_agg_unique",
+    "jsonb_object_agg_unique_strict",
+    "jsonb_patch",
+    "jsonb_populate_record_valid",
+];

@@ -210,6 +210,7 @@ fn strong_name(expr: &sql::Expr) -> Option<(String, bool)> {
             last.or_else(|| strong_name(root))
         }
         E::Function(function) => match Marker::of_name(&function.name) {
+            Some(Marker::Json(skeleton)) => strong(crate::parse::sql_json::kind_of(&skeleton)?.name()),
             Some(_) => None,
             None => strong(&function.name.0.last()?.as_ident()?.value),
         },

@@ -126,6 +126,20 @@ impl Binder<'_> {
             [schema, last] => (Some(schema.value.as_str()), *last),
             _ => return Err(missing(&name.to_string(), position)),
         };
+        let built_in = |found: u32| {
+            if modifiers.is_empty() {
+                return Ok(Type::new(found));
+            }
+            let numbers: Option<Vec<i32>> = modifiers.iter().map(|m| m.trim().parse().ok()).collect();
+            let Some(numbers) = numbers else {
+                return Err(SqlError::new(
+                    SqlState::SYNTAX_ERROR,
+                    "type modifiers must be simple constants or identifiers",
+                )
+                .at(position));
+            };
+            modified(found, &numbers).map_err(|error| error.at(position))
+        };
         if schema.is_none_or(|schema| schema == "pg_catalog") {
             // "char" in quotes is a type of its own; everything else is found by the name alone.
             let found = if last.quote_style.is_none() && last.value == "char" {
@@ -134,18 +148,7 @@ impl Binder<'_> {
                 types::lookup_name(&last.value)
             };
             if let Some(found) = found {
-                if modifiers.is_empty() {
-                    return Ok(Type::new(found));
-                }
-                let numbers: Option<Vec<i32>> = modifiers.iter().map(|m| m.trim().parse().ok()).collect();
-                let Some(numbers) = numbers else {
-                    return Err(SqlError::new(
-                        SqlState::SYNTAX_ERROR,
-                        "type modifiers must be simple constants or identifiers",
-                    )
-                    .at(position));
-                };
-                return modified(found, &numbers).map_err(|error| error.at(position));
+                return built_in(found);
             }
         }
         // Every table is a type of its own.
@@ -168,6 +171,9 @@ impl Binder<'_> {
             && let Some(array) = types::array_of(relation.id)
         {
             return Ok(Type::new(array));
+        }
+        if self.catalog.is_vector_type(self.session, schema, &last.value) {
+            return built_in(oid::VECTOR);
         }
         let shown = match schema {
             Some(schema) => format!("{schema}.{}", last.value),

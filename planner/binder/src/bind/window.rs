@@ -25,7 +25,7 @@ type BoundWindow = (Vec<Expr>, Vec<SortKey>, Frame);
 
 impl Binder<'_> {
     /// `f(…) OVER (…)`
-    pub(super) fn bind_window_call(
+    pub(in crate::bind) fn bind_window_call(
         &mut self,
         name: &str,
         function: &sql::Function,

@@ -152,7 +152,7 @@ impl Catalog {
                 indexes.any(|own| own.origin.parent == Some(index.id) && self.is_valid_index(child, own))
             })
         };
-        !table.is_partitioned() || self.children_of(table.id).iter().all(is_covered)
+        !index.is_building && (!table.is_partitioned() || self.children_of(table.id).iter().all(is_covered))
     }
 
     /// The tables above a partition, its parent first and the root last.

@@ -13,6 +13,8 @@ pub mod acl;
 pub mod family;
 mod granularity;
 mod index_labels;
+mod index_method;
+mod key_path;
 mod monitoring_columns;
 pub mod relation;
 pub mod role;
@@ -23,6 +25,7 @@ pub mod system;
 mod system_columns;
 pub mod system_key;
 pub mod user_type;
+mod vector;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -31,6 +34,8 @@ pub use acl::{Acl, Guarded, ObjectClass};
 pub use family::{BoundText, EdgeText, Family, Origin, PartitionKey, PartitionKeyPart, Strategy};
 pub use granularity::LockGranularity;
 pub use index_labels::{distinct_label, expression_label};
+pub use index_method::{IndexMethod, OperatorClass};
+pub use key_path::{KeyPath, KeyStep};
 pub use relation::*;
 pub use role::Role;
 pub use routine::{ArgMode, Routine, RoutineArg, RoutineBody};
@@ -173,6 +178,9 @@ pub struct Schema {
     pub acl: Option<Acl>,
     /// COMMENT ON SCHEMA.
     pub comment: Option<String>,
+    /// `pg_extension.oid` of the extension `vector`, if it was created in this schema.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vector_extension: Option<u32>,
 }
 
 impl Schema {

@@ -9,6 +9,7 @@ use storage::key::{KeyOrder, ShardPart};
 use super::acl::Acl;
 use super::family::{Family, Origin};
 use super::statistics::TableStatistics;
+use super::{IndexMethod, KeyPath, OperatorClass};
 use crate::{SqlResult, Type};
 
 /// First OID of user objects, as in PostgreSQL.
@@ -220,6 +221,9 @@ pub enum ConstraintKind {
     Foreign {
         /// Referencing columns.
         columns: Vec<u16>,
+        /// For each column, the path inside it that holds the value, if any; empty if all are whole columns.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        key_paths: Vec<Option<KeyPath>>,
         /// Referenced table.
         table: u32,
         /// Referenced columns.
@@ -261,6 +265,12 @@ pub struct Index {
     pub name: String,
     /// Unique indexes are global (sharded by value); others live beside their rows.
     pub unique: bool,
+    /// The access method.
+    #[serde(default, skip_serializing_if = "IndexMethod::is_btree")]
+    pub method: IndexMethod,
+    /// Whether CREATE INDEX CONCURRENTLY has not finished it: writers maintain it, but it may lack entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_building: bool,
     /// Whether this is the primary key (no entries of its own).
     pub primary: bool,
     /// UNIQUE NULLS NOT DISTINCT
@@ -293,6 +303,9 @@ pub struct IndexKey {
     pub descending: bool,
     /// NULLS FIRST
     pub nulls_first: bool,
+    /// Its operator class, unless the index is a B-tree.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub class: Option<OperatorClass>,
     /// Its place in the table's shard key, as [`Relation::mark_shard_key`] sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard_part: Option<ShardPart>,

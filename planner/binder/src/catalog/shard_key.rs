@@ -21,7 +21,7 @@ impl Relation {
     pub fn mark_shard_key(&mut self) {
         let is_in_force = self.primary_key().is_some_and(|key| key.begins_with(&self.shard_key));
         for index in &mut self.indexes {
-            let count = match is_in_force && index.begins_with(&self.shard_key) {
+            let count = match is_in_force && index.method.is_btree() && index.begins_with(&self.shard_key) {
                 true => self.shard_key.len(),
                 false => 0,
             };

@@ -13,6 +13,12 @@ pub const EXTENSION_NAME: &str = "cambium";
 /// Name of the extension with statistics of statements, which is always installed too.
 pub const STATEMENTS_EXTENSION_NAME: &str = "pg_stat_statements";
 
+/// The extension that a database creates to use vectors.
+pub const VECTOR_EXTENSION_NAME: &str = "vector";
+
+/// The version of pgvector whose interface it has.
+pub const VECTOR_EXTENSION_VERSION: &str = "0.8.1";
+
 /// Every system relation of this build.
 pub fn relations() -> &'static [Arc<Relation>] {
     static RELATIONS: LazyLock<Vec<Arc<Relation>>> = LazyLock::new(|| {

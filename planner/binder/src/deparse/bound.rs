@@ -473,6 +473,16 @@ impl<'a> Deparser<'a> {
                 _ => self.call(&keyword, args, out),
             };
         }
+        if let Some((words, operands)) = forms::json_construct(function, args) {
+            for (at, words) in words.iter().enumerate() {
+                out.push_str(words);
+                operands
+                    .get(at)
+                    .into_iter()
+                    .for_each(|operand| self.write(operand, out));
+            }
+            return;
+        }
         if let Some((field, source)) = forms::extract(function, args) {
             return self.wrapped(&format!("EXTRACT({field} FROM "), source, ")", out);
         }

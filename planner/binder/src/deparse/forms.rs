@@ -9,6 +9,7 @@ use crate::bound::{Expr, ExprKind, Subscript, shape};
 use crate::catalog::FIRST_USER_OID;
 use crate::eval::SessionView;
 use crate::functions::{self, CastMethod, Function};
+use crate::types::sql_json::{self, Form};
 use crate::types::{self, oid};
 
 /// The type that a node gives by itself, if a cast that converts nothing gave it another one (varchar to text, regclass to oid).
@@ -34,11 +35,12 @@ pub(super) fn relabelled_from(expr: &Expr, names: &Names, session: &dyn SessionV
 }
 
 /// Whether printing would change what an expression means: it has an object's name cast to oid, whose number means nothing in
-/// another database, or copies of the volatile operand of a simple CASE.
+/// another database, copies of the volatile operand of a simple CASE, or an SQL/JSON construct, whose operands are converted.
 pub(super) fn loses_meaning(expr: &Expr) -> bool {
     let mut is_found = false;
     for_each_expr(expr, &mut |part| {
         is_found |= part.position == Expr::CASE_OPERAND;
+        is_found |= matches!(part.kind, ExprKind::Call { function, .. } if sql_json::evaluates_form(function));
         let is_written = part.ty.oid == oid::OID && part.position.is_some();
         is_found |= is_written && matches!(part.kind, ExprKind::Literal(Datum::Oid(id)) if id >= FIRST_USER_OID);
     });
@@ -64,6 +66,15 @@ pub(super) fn keyword(function: &Function) -> Option<String> {
             | "session_user"
     );
     is_keyword.then(|| function.name.to_ascii_uppercase())
+}
+
+/// The SQL around the operands of an SQL/JSON construct, and those operands.
+pub(super) fn json_construct<'e>(function: &Function, args: &'e [Expr]) -> Option<(Vec<String>, &'e [Expr])> {
+    let (form, operands) = args.split_first().filter(|_| sql_json::evaluates_form(function))?;
+    match &form.kind {
+        ExprKind::Literal(Datum::Text(form)) => Some((Form::decode(form)?.words, operands)),
+        _ => None,
+    }
 }
 
 /// The field and the source of EXTRACT.

@@ -65,8 +65,9 @@ pub fn index(
         ""
     };
     let mut text = format!(
-        "CREATE {unique}INDEX {} ON {only}{table} USING btree (",
-        quote_ident(&index.name)
+        "CREATE {unique}INDEX {} ON {only}{table} USING {} (",
+        quote_ident(&index.name),
+        index.method.name()
     );
     for i in 0..index.keys.len() {
         if i > 0 {
@@ -74,6 +75,13 @@ pub fn index(
         }
         text.push_str(&index_key(catalog, session, relation, index, i, is_pretty));
         let key = &index.keys[i];
+        if let Some(class) = key.class.map(|class| class.facts()).filter(|class| !class.is_default) {
+            let name = match class.input {
+                crate::types::oid::VECTOR => catalog.vector_name(session, class.name),
+                _ => class.name.to_owned(),
+            };
+            let _ = write!(text, " {name}");
+        }
         text.push_str(match (key.descending, key.nulls_first) {
             (false, false) => "",
             (true, true) => " DESC",
@@ -87,6 +95,9 @@ pub fn index(
     }
     if index.nulls_not_distinct {
         text.push_str(" NULLS NOT DISTINCT");
+    }
+    if let crate::catalog::IndexMethod::Hnsw { m, ef_construction } = index.method {
+        let _ = write!(text, " WITH (m='{m}', ef_construction='{ef_construction}')");
     }
     if let Some(predicate) = &index.predicate {
         let predicate = expression::over(
@@ -192,18 +203,21 @@ pub fn constraint(
             format!("CHECK {}{inherit}", parenthesized(&text))
         }
         ConstraintKind::Foreign {
-            columns: own,
             table,
             referenced,
             on_delete,
             set_on_delete,
             on_update,
             match_full,
+            ..
         } => {
+            let own = crate::foreign_key::Key::of(&constraint.kind)
+                .map(|key| key.names(relation))
+                .unwrap_or_default();
             let parent = catalog.relations.get(table);
             let mut text = format!(
                 "FOREIGN KEY ({}) REFERENCES {}({})",
-                columns(relation, own),
+                own.join(", "),
                 parent.map_or_else(String::new, |parent| relation_name(catalog, session, parent)),
                 parent.map_or_else(String::new, |parent| columns(parent, referenced))
             );
@@ -221,8 +235,8 @@ pub fn constraint(
                 let _ = write!(text, " ON {event} {word}");
             }
             if !set_on_delete.is_empty() {
-                let set: Vec<u16> = set_on_delete.iter().map(|at| own[*at]).collect();
-                let _ = write!(text, " ({})", columns(relation, &set));
+                let set: Vec<&str> = set_on_delete.iter().map(|at| own[*at].as_str()).collect();
+                let _ = write!(text, " ({})", set.join(", "));
             }
             text
         }

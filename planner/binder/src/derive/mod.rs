@@ -10,6 +10,7 @@
 //! the same column. Which paths exactly depends on the document (a missing parent, an array that shifts), so a written
 //! path is *resolved* against the row that was read, and resolved again after the locks were granted.
 
+mod append;
 mod constant;
 mod reads;
 mod writes;
@@ -17,6 +18,7 @@ mod writes;
 use storage::jsonb::JsonRef;
 use storage::{Datum, Path, Step};
 
+pub use self::append::appended;
 use self::constant::constant;
 pub use self::reads::{TYPE_STEP, reads, reads_with, resolve_reads};
 pub use self::writes::{Writes, writes};

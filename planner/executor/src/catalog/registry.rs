@@ -87,7 +87,8 @@ impl Object {
         Ok(vec![Datum::Text(Arc::from(self.json()?))])
     }
 
-    fn json(&self) -> SqlResult<String> {
+    /// The text that its row holds.
+    pub fn json(&self) -> SqlResult<String> {
         fn encode<T: Serialize>(object: &T) -> SqlResult<String> {
             serde_json::to_string(object).map_err(|error| SqlError::new(SqlState::INTERNAL_ERROR, error.to_string()))
         }
@@ -153,6 +154,7 @@ pub fn bootstrap(transaction: &Transaction) -> SqlResult<()> {
             owner: BOOTSTRAP_ROLE,
             acl: Some(Acl::open_schema(BOOTSTRAP_ROLE)),
             comment: Some("standard public schema".into()),
+            vector_extension: None,
         };
         put(transaction, &Object::Schema(schema))?;
     }
@@ -200,6 +202,26 @@ pub async fn load_own(transaction: &Transaction, version: u64, known: &Catalog) 
     catalog.is_private = true;
     catalog.basis = Basis::Written(mark);
     Ok(catalog)
+}
+
+/// The indexes of a table that were complete at a transaction's snapshot, or that it has made.
+pub(crate) async fn complete_indexes(transaction: &Transaction, table: u32) -> SqlResult<Vec<u32>> {
+    #[derive(serde::Deserialize)]
+    struct Indexed {
+        indexes: Vec<super::Index>,
+    }
+    let row = transaction.get(REGISTRY, &key(Kind::Relation, table)).await?;
+    let Some([Datum::Text(text)]) = row.as_deref() else {
+        return Ok(Vec::new());
+    };
+    let stored: Indexed =
+        serde_json::from_str(text).map_err(|error| SqlError::new(SqlState::DATA_CORRUPTED, error.to_string()))?;
+    Ok(stored
+        .indexes
+        .iter()
+        .filter(|index| !index.is_building)
+        .map(|index| index.id)
+        .collect())
 }
 
 /// Only relations are changed in place. Other objects are few, and seldom made.
@@ -281,6 +303,7 @@ static SYSTEM: LazyLock<Catalog> = LazyLock::new(|| {
                 owner: BOOTSTRAP_ROLE,
                 acl: Some(Acl::open_schema(BOOTSTRAP_ROLE)),
                 comment: None,
+                vector_extension: None,
             },
         );
     }

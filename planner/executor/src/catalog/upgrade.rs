@@ -191,7 +191,9 @@ impl SessionFacts for OwnerSession<'_> {
         let relation = || Some(catalog.relation(self, schema, &name)?.id);
         match kind {
             oid::REGCLASS => relation().or_else(|| Some(catalog.index(self, schema, &name)?.1.id)),
-            oid::REGTYPE => relation().or_else(|| Some(catalog.user_type(self, schema, &name)?.id)),
+            oid::REGTYPE => relation()
+                .or_else(|| Some(catalog.user_type(self, schema, &name)?.id))
+                .or_else(|| catalog.is_vector_type(self, schema, &name).then_some(oid::VECTOR)),
             oid::REGNAMESPACE => Some(catalog.schema_of(self, &name)?.id),
             oid::REGROLE => Some(catalog.role(&name)?.id),
             _ => None,

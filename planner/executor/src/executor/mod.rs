@@ -70,6 +70,7 @@ pub struct Executor {
     /// Sequences.
     pub sequences: Sequences,
     pub(crate) extensions: Extensions,
+    pub(crate) graphs: crate::vector::Graphs,
     catalog: ArcSwapOption<Catalog>,
     programs: Mutex<HashMap<u32, Arc<TableProgram>>>,
     oids: Counter,
@@ -85,6 +86,7 @@ impl Executor {
         let executor = Arc::new(Executor {
             sequences: Sequences::new(node.clone()),
             extensions,
+            graphs: Default::default(),
             catalog: ArcSwapOption::empty(),
             programs: Mutex::default(),
             oids: Counter::new(OID_SEQUENCE, 16),
@@ -109,6 +111,7 @@ impl Executor {
             crate::catalog::upgrade::resolve_definitions(node).await?;
         }
         crate::sequence::serve(&executor);
+        crate::vector::serve(&executor);
         Ok(executor)
     }
 

@@ -19,6 +19,7 @@ use crate::relational::adaptive::ColumnarEngine;
 use crate::relational::{KeyedPlan, ModifyHook, QueryScope, RowBatches, Runtime};
 use crate::routine::{self, RoutineCall};
 use crate::statement::{DataPlan, DataStatement, Execution, StatementContext, Tag, Verb};
+use crate::vector::{Definition, Found, Question};
 
 impl Executor {
     /// Runs a statement. The caller has called `Transaction::begin_statement`, and after an error rolls the transaction back
@@ -148,6 +149,12 @@ impl ModifyHook for Hook {
 
     async fn finish(&self, runtime: &Runtime) -> SqlResult<()> {
         modify::finish(&self.executor, &self.context, &runtime.writes).await
+    }
+
+    async fn ask_graphs(&self, definition: &Definition, question: &Question) -> SqlResult<Option<Found>> {
+        self.executor
+            .ask_graphs(&self.context.transaction, definition, question)
+            .await
     }
 
     async fn system_rows(&self, relation: &Relation, lookup: Option<&SystemLookup>) -> SqlResult<SystemRows> {

@@ -8,6 +8,9 @@
 //! holds only if nothing else of the statement reads the number (RETURNING, WHERE, CHECK, an index …), which
 //! `footprint` sees to, and if adding gives what the expression would have given: exact numbers, within their
 //! type, with the digits the sum would have had.
+//!
+//! Under `lock_granularity = column`, `updated_at = now()` takes A too. It is stored as a plain write, and versions are ordered by
+//! their commit timestamps, so the value of the transaction that commits last stays.
 
 use storage::{Datum, Numeric, Path, Step};
 use txn::AddIncrement;
@@ -22,8 +25,8 @@ use crate::types::oid;
 pub struct Addition<'e> {
     /// Where.
     pub path: Path,
-    /// What is added or taken away; reads nothing of the target row.
-    pub amount: &'e Expr,
+    /// What is added or taken away; reads nothing of the target row. `None` for a time stamp.
+    pub amount: Option<&'e Expr>,
     /// Whether it is taken away.
     pub is_negative: bool,
     number: Number,
@@ -75,6 +78,15 @@ const MINUS: [&str; 10] = [
     "numeric_sub",
 ];
 
+const CLOCKS: [&str; 6] = [
+    "now",
+    "current_timestamp",
+    "localtimestamp",
+    "transaction_timestamp",
+    "statement_timestamp",
+    "clock_timestamp",
+];
+
 /// Greatest precision whose bounds are computed; wider columns are locked by X.
 const PRECISION_MAX: u32 = 38;
 
@@ -85,9 +97,35 @@ pub fn addition<'e>(column: u16, ty: Type, value: &'e Expr, target: Target<'_>) 
         oid::JSONB => json_addition(column, value, target, &own)?,
         _ => column_addition(column, ty, value, &own)?,
     };
-    let reads_target = !derive::reads_with(found.amount, target).is_empty();
-    let is_fixed = !found.amount.has_subquery() && !found.amount.is_volatile();
+    let amount = found.amount?;
+    let reads_target = !derive::reads_with(amount, target).is_empty();
+    let is_fixed = !amount.has_subquery() && !amount.is_volatile();
     (is_fixed && !reads_target).then_some(found)
+}
+
+/// An assignment of the current time to a timestamp column.
+pub fn time_stamp<'e>(column: u16, ty: Type, value: &Expr) -> Option<Addition<'e>> {
+    (matches!(ty.oid, oid::TIMESTAMP | oid::TIMESTAMPTZ) && is_current_time(value)).then(|| Addition {
+        path: Path::column(column),
+        amount: None,
+        is_negative: false,
+        number: Number::Numeric(-1),
+        containers: Vec::new(),
+    })
+}
+
+fn is_current_time(value: &Expr) -> bool {
+    match &value.kind {
+        ExprKind::Coerce { base, .. } => is_current_time(base),
+        ExprKind::Call { function, args } if !function.is_routine() => match (function.name, args.as_slice()) {
+            ("timestamp" | "timestamptz", [time, ..]) => {
+                is_current_time(time) && value.columns().is_empty() && !value.has_subquery()
+            }
+            ("timezone", [_, time]) => is_current_time(time) && value.columns().is_empty() && !value.has_subquery(),
+            (name, _) => CLOCKS.contains(&name),
+        },
+        _ => false,
+    }
 }
 
 fn column_addition<'e>(column: u16, ty: Type, value: &'e Expr, own: &dyn Fn(ColumnId) -> bool) -> Option<Addition<'e>> {
@@ -102,7 +140,7 @@ fn column_addition<'e>(column: u16, ty: Type, value: &'e Expr, own: &dyn Fn(Colu
     let is_exact = number == Number::Numeric(ty.modifier) || is_integer(sum.ty.oid);
     is_exact.then_some(Addition {
         path: Path::column(column),
-        amount,
+        amount: Some(amount),
         is_negative,
         number,
         containers: Vec::new(),
@@ -151,7 +189,7 @@ fn json_addition<'e>(
     let containers = containers_of(accessor_of(sum, amount)?, target)?;
     Some(Addition {
         path: Path::new(column, steps),
-        amount,
+        amount: Some(amount),
         is_negative,
         number,
         containers,
@@ -265,8 +303,11 @@ impl Number {
 
 impl Addition<'_> {
     /// What is added to a row, for the amount's value; `None` if that makes it no addition after all.
-    pub fn increment(&self, amount: &Datum) -> Option<AddIncrement> {
-        let amount = number_of(amount).filter(Numeric::is_finite)?;
+    pub fn increment(&self, amount: Option<&Datum>) -> Option<AddIncrement> {
+        let amount = match self.amount {
+            Some(_) => number_of(amount?).filter(Numeric::is_finite)?,
+            None => Numeric::from_i64(0),
+        };
         let by = if self.is_negative { amount.neg() } else { amount };
         let increment = |min, max| AddIncrement {
             by: by.clone(),
@@ -294,7 +335,7 @@ impl Addition<'_> {
 
     /// Whether the row holds a number that may be added to.
     pub fn fits(&self, row: &[Datum]) -> bool {
-        self.operand(row).is_some()
+        self.amount.is_none() || self.operand(row).is_some()
     }
 
     /// Whether the row holds such a number, and the sum is within the increment's bounds.

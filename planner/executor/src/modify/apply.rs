@@ -21,6 +21,8 @@ struct Rewrite {
     old: Row,
     new: Row,
     paths: Vec<Path>,
+    /// The arrays that were only appended to. Both rows may lack the elements that they had.
+    appended: Vec<Path>,
 }
 
 impl Runner<'_> {
@@ -37,20 +39,33 @@ impl Runner<'_> {
             key,
             row: old,
             stored_width,
-            additions,
+            mut additions,
             ..
         } = locked;
+        // A time stamp is only locked as an addition.
+        additions.retain(|(at, _)| derived[*at].amount().is_some());
+        let appended: Vec<Path> = derived.iter().filter_map(|derived| derived.appended.clone()).collect();
         let mut new = old.clone();
         for (assignment, value) in assignments.iter().zip(values) {
             new[assignment.column as usize] = value;
         }
         self.context.transaction.explain_locks(|| self.reasons(derived, &old));
         let paths = target::resolve_all(derived, Some(&old), &additions);
-        let mut rewrite = Rewrite { old, new, paths };
+        let mut rewrite = Rewrite {
+            old,
+            new,
+            paths,
+            appended,
+        };
         if derived.iter().any(|derived| !derived.paths.is_empty()) {
             self.widen(&key, derived, &mut rewrite).await?;
         }
-        let Rewrite { old, mut new, paths } = rewrite;
+        let Rewrite {
+            old,
+            mut new,
+            paths,
+            appended,
+        } = rewrite;
         let program = self.program.clone();
         program.generate(&mut new, &self.writer.eval_context())?;
         let is_partition_key = |assignment: &Assignment| self.partition_columns.contains(&assignment.column);
@@ -62,6 +77,7 @@ impl Runner<'_> {
         })?;
         let change = Change {
             paths: &paths,
+            appended: &appended,
             additions: &target::added(derived, &additions),
             old: &old,
             stored_width,
@@ -73,7 +89,7 @@ impl Runner<'_> {
 
     /// Extends a write to what it changes beyond the paths that the statement names.
     async fn widen(&self, key: &Key, derived: &[Derived<'_>], rewrite: &mut Rewrite) -> SqlResult<()> {
-        let Rewrite { old, new, paths } = rewrite;
+        let Rewrite { old, new, paths, .. } = rewrite;
         let becomes_null = |at: usize| new[at].is_null() && !old[at].is_null();
         let nulled = derived
             .iter()
@@ -92,7 +108,8 @@ impl Runner<'_> {
             return Ok(());
         }
         *paths = derive::minimal(paths.iter().chain(&written).cloned().collect());
-        if self.extent(derived) == Extent::Paths {
+        // An inverted index needs all of what is lost, and the row may have been read in parts.
+        if self.extent(derived) == Extent::Paths || !self.program.inverted.is_empty() {
             Box::pin(self.lock_and_rebase(key, &written, &read, rewrite)).await?;
         }
         Ok(())
@@ -125,7 +142,8 @@ impl Runner<'_> {
         })?;
         self.program.complete(&mut old);
         let mut new = old.clone();
-        storage::path::apply_all(&mut new, &operations(&rewrite.paths, &rewrite.new)).map_err(TxnError::from)?;
+        let operations = operations(&rewrite.paths, &rewrite.appended, (&rewrite.old, &rewrite.new));
+        storage::path::apply_all(&mut new, &operations).map_err(TxnError::from)?;
         (rewrite.old, rewrite.new) = (old, new);
         Ok(())
     }

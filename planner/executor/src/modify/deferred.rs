@@ -335,7 +335,7 @@ impl Writer<'_> {
             return Ok(Some(pending));
         };
         let catalog = &self.context.catalog;
-        let (constraint, table, columns, check) = match &pending {
+        let (constraint, types, check) = match &pending {
             Pending::Child {
                 program,
                 constraint,
@@ -343,14 +343,14 @@ impl Writer<'_> {
             } => {
                 let table = &program.table;
                 let constraint = &table.constraints[*constraint];
-                let ConstraintKind::Foreign { columns, .. } = &constraint.kind else {
+                let Some(key) = planner_binder::foreign_key::Key::of(&constraint.kind) else {
                     return Ok(Some(pending));
                 };
                 let check = Check::Child {
                     table: table.id,
                     values: values.clone(),
                 };
-                (constraint, table, columns.as_slice(), check)
+                (constraint, key.types(table), check)
             }
             Pending::Parent {
                 child,
@@ -388,7 +388,14 @@ impl Writer<'_> {
                     old: old.clone(),
                     is_update: new.is_some(),
                 };
-                (constraint, parent, referenced.as_slice(), check)
+                (
+                    constraint,
+                    referenced
+                        .iter()
+                        .map(|at| parent.columns[usize::from(*at)].ty)
+                        .collect(),
+                    check,
+                )
             }
             Pending::Unique {
                 program,
@@ -419,11 +426,7 @@ impl Writer<'_> {
             return Ok(Some(pending));
         }
         let (Check::Child { values, .. } | Check::Parent { old: values, .. } | Check::Unique { values, .. }) = &check;
-        let keys: Vec<_> = values
-            .iter()
-            .zip(columns)
-            .map(|(value, at)| as_key(value, table.columns[usize::from(*at)].ty))
-            .collect();
+        let keys: Vec<_> = values.iter().zip(types).map(|(value, ty)| as_key(value, ty)).collect();
         let orders = vec![KeyOrder::default(); keys.len()];
         // A value too long for a key waits once for every row that has it.
         let mut name = encode_columns(keys.iter().map(|key| &**key), &orders).unwrap_or_default();

@@ -1,16 +1,19 @@
 //! Delta: the path operations that an UPDATE stores.
 
+use storage::jsonb::JsonBuilder;
 use storage::path::difference;
-use storage::{Action, Datum, Path, PathOp, Row, Step};
+use storage::{Action, Datum, Jsonb, Path, PathOp, Row, Step};
 
 /// The path operations that give a row the values of `new` at the given paths. An unchanged value is written too: REPEATABLE
-/// READ must see the conflict.
-pub fn operations(paths: &[Path], new: &Row) -> Vec<PathOp> {
+/// READ must see the conflict. An array at one of the paths `appended` gets the elements that `old` lacks.
+pub fn operations(paths: &[Path], appended: &[Path], (old, new): (&Row, &Row)) -> Vec<PathOp> {
     let mut operations = Vec::with_capacity(paths.len());
     for path in paths {
         let after = &new[path.column as usize];
-        let action = match (path.steps.is_empty(), after) {
-            (false, Datum::Jsonb(document)) => {
+        let more = appended.contains(path).then(|| new_elements(path, old, new)).flatten();
+        let action = match (more, after) {
+            (Some(elements), _) => Action::Append(elements),
+            (None, Datum::Jsonb(document)) if !path.steps.is_empty() => {
                 let steps: Vec<String> = path.steps.iter().map(Step::to_string).collect();
                 match document.path(&steps) {
                     // A resolved path has its parents. Creating them would count as a write of the whole column.
@@ -29,6 +32,24 @@ pub fn operations(paths: &[Path], new: &Row) -> Vec<PathOp> {
         });
     }
     operations
+}
+
+/// The end of the new array at a path; `None` unless both rows have an array there.
+fn new_elements(path: &Path, old: &Row, new: &Row) -> Option<Jsonb> {
+    let steps: Vec<String> = path.steps.iter().map(Step::to_string).collect();
+    let [old, new] = [old, new].map(|row| match &row[usize::from(path.column)] {
+        Datum::Jsonb(document) => document.view().path(&steps).filter(|value| value.is_array()),
+        _ => None,
+    });
+    let (old, new) = (old?, new?);
+    assert!(old.len() <= new.len(), "an append removes no element");
+    let mut builder = JsonBuilder::new();
+    builder.begin_array();
+    new.elements()
+        .skip(old.len())
+        .for_each(|element| builder.value(element));
+    builder.end();
+    Some(builder.finish().expect("a part of a document is not too large"))
 }
 
 /// A value of less is stored whole, which is cheaper to read than a difference.

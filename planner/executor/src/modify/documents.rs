@@ -70,7 +70,10 @@ impl Writer<'_> {
         for operation in operations {
             let column = operation.path.column;
             let value = match &operation.action {
-                Action::Set { value, .. } | Action::Insert(value) | Action::SetColumn(Datum::Jsonb(value)) => value,
+                Action::Set { value, .. }
+                | Action::Insert(value)
+                | Action::Append(value)
+                | Action::SetColumn(Datum::Jsonb(value)) => value,
                 Action::SetColumn(_) | Action::Remove | Action::Add(_) | Action::Backfill(_) => continue,
             };
             if let Some(document) = program.documents.iter().find(|document| document.column == column) {

@@ -3,13 +3,13 @@
 //! supplies a path.
 
 use storage::{Datum, Path};
-use txn::Isolation;
+use txn::{Isolation, Version};
 
 use super::add::{self, Addition};
 use super::derive::{self, PathWrite, Target, Writes};
 use super::run::Runner;
 use crate::bound::{Assignment, ColumnId, Expr};
-use crate::catalog::{ConstraintKind, LockGranularity};
+use crate::catalog::{Constraint, ConstraintKind, LockGranularity};
 use crate::partition::Mapping;
 use crate::types::oid;
 
@@ -34,9 +34,16 @@ pub(super) struct Derived<'e> {
     pub paths: Vec<PathWrite>,
     /// The addition it is, with the place of its amount among the statement's amounts.
     pub addition: Option<(usize, Addition<'e>)>,
+    /// The array that it only appends to, if nothing else of the statement or the table looks at that.
+    pub appended: Option<Path>,
 }
 
-impl Derived<'_> {
+impl<'e> Derived<'e> {
+    /// What it adds to a number.
+    pub(super) fn amount(&self) -> Option<&'e Expr> {
+        self.addition.as_ref()?.1.amount
+    }
+
     /// Whether the assignment may change what lies at a path. An addition is no narrower than a plain write here: it may become
     /// one later, and `apply` relies on the answer that `derive` got.
     pub(super) fn touches(&self, path: &Path) -> bool {
@@ -48,10 +55,10 @@ impl Derived<'_> {
 }
 
 /// What an assignment reads, and the paths that it writes; none if it writes its whole column.
-fn effect(assignment: &Assignment, target: Target<'_>) -> Writes {
-    derive::writes(assignment.column, &assignment.value, target).unwrap_or_else(|| Writes {
+fn effect(column: u16, value: &Expr, target: Target<'_>) -> Writes {
+    derive::writes(column, value, target).unwrap_or_else(|| Writes {
         paths: Vec::new(),
-        reads: derive::reads_with(&assignment.value, target),
+        reads: derive::reads_with(value, target),
     })
 }
 
@@ -61,7 +68,7 @@ pub(super) fn awaits_source(derived: &[Derived<'_>], assignments: &[Assignment],
         let is_read = read.iter().any(|path| path.column == derived.column);
         derived.paths.is_empty() && assignment.value.ty.oid == oid::JSONB && is_read
     };
-    derived.iter().all(|derived| derived.addition.is_none()) && derived.iter().zip(assignments).any(is_rewritten)
+    derived.iter().all(|derived| derived.amount().is_none()) && derived.iter().zip(assignments).any(is_rewritten)
 }
 
 impl Runner<'_> {
@@ -92,23 +99,33 @@ impl Runner<'_> {
         read: &mut Vec<Path>,
     ) -> Vec<Derived<'e>> {
         let mut derived: Vec<Derived<'e>> = Vec::with_capacity(assignments.len());
+        let is_by_column = self.granularity() == LockGranularity::Column;
         // An increment is a write like any other to REPEATABLE READ, unless the table asks otherwise.
-        let may_add = self.context.transaction.isolation() != Isolation::RepeatableRead
-            || self.granularity() == LockGranularity::Column;
+        let may_add = self.context.transaction.isolation() != Isolation::RepeatableRead || is_by_column;
         // Amounts are compiled for the statement, not for a source row.
         let may_add = may_add && target.source.is_empty();
-        for assignment in assignments {
-            let ty = self.program.table.columns[assignment.column as usize].ty;
-            let addition = add::addition(assignment.column, ty, &assignment.value, target).filter(|_| may_add);
-            let Writes { paths, reads } = effect(assignment, target);
+        let may_append = self.writer.executor.node.allows(Version::V16);
+        let mut read_to_append = Vec::new();
+        for Assignment { column, value, .. } in assignments {
+            let ty = self.program.table.columns[usize::from(*column)].ty;
+            let stamp = add::time_stamp(*column, ty, value).filter(|_| is_by_column);
+            let addition = stamp.or_else(|| add::addition(*column, ty, value, target).filter(|_| may_add));
+            let appended = derive::appended(*column, value, target).filter(|_| may_append);
+            let Writes { paths, reads } = effect(*column, value, target);
             if addition.is_none() {
-                read.extend(reads);
+                for path in reads {
+                    match appended.as_ref() == Some(&path) {
+                        true => read_to_append.push(path),
+                        false => read.push(path),
+                    }
+                }
             }
             derived.push(Derived {
-                column: assignment.column,
+                column: *column,
                 is_generated: false,
                 paths,
                 addition: addition.map(|addition| (0, addition)),
+                appended,
             });
         }
         for dependent in &self.program.dependents {
@@ -119,6 +136,7 @@ impl Runner<'_> {
                     is_generated: true,
                     paths: Vec::new(),
                     addition: None,
+                    appended: None,
                 }));
             }
         }
@@ -133,6 +151,8 @@ impl Runner<'_> {
             }
         }
         self.drop_seen_additions(&mut derived, assignments, target, read);
+        self.drop_seen_appends(&mut derived, read);
+        read.append(&mut read_to_append);
         // The primary key cannot change without X on the whole row, which every path lock excludes.
         read.retain(|path| !self.program.primary_key.contains(&path.column));
         *read = derive::minimal(std::mem::take(read));
@@ -150,11 +170,29 @@ impl Runner<'_> {
         // One demotion reads more, which may demote another.
         while let Some(seen) = (0..derived.len()).find(|at| self.is_seen(derived, *at, read)) {
             derived[seen].addition = None;
-            read.extend(effect(&assignments[seen], target).reads);
+            read.extend(effect(assignments[seen].column, &assignments[seen].value, target).reads);
         }
         let additions = derived.iter_mut().filter_map(|derived| derived.addition.as_mut());
-        for (at, (place, _)) in additions.enumerate() {
+        for (at, (place, _)) in additions.filter(|(_, addition)| addition.amount.is_some()).enumerate() {
             *place = at;
+        }
+    }
+
+    /// Appends to an array that something else looks at, or writes into, become plain writes.
+    fn drop_seen_appends(&self, derived: &mut [Derived<'_>], read: &[Path]) {
+        for at in 0..derived.len() {
+            let Some(array) = &derived[at].appended else { continue };
+            let is_seen = read.iter().any(|path| path.overlaps(array))
+                || derived.iter().filter(|other| other.column == array.column).count() > 1
+                || self
+                    .program
+                    .dependents
+                    .iter()
+                    .any(|dependent| dependent.is_touched(|path| path.overlaps(array)))
+                || self.is_key(array.column);
+            if is_seen {
+                derived[at].appended = None;
+            }
         }
     }
 
@@ -166,12 +204,21 @@ impl Runner<'_> {
         let column = addition.path.column;
         let others = derived.iter().enumerate().filter(|(other, _)| *other != at);
         let is_written = others.into_iter().any(|(_, other)| other.column == column);
-        let is_key = self.program.primary_key.contains(&column)
-            || self.program.table.constraints.iter().any(|constraint| {
-                matches!(&constraint.kind, ConstraintKind::Foreign { columns, .. } if columns.contains(&column))
-            })
-            || self.is_referenced(column);
-        is_written || is_key || read.iter().any(|path| path.overlaps(&addition.path))
+        let is_depended_on = self
+            .program
+            .dependents
+            .iter()
+            .any(|dependent| dependent.is_touched(|path| derived[at].touches(path)));
+        is_written || is_depended_on || self.is_key(column) || read.iter().any(|path| path.overlaps(&addition.path))
+    }
+
+    /// Whether a whole column is part of the primary key, the partition key or a foreign key.
+    fn is_key(&self, column: u16) -> bool {
+        let references = |constraint: &Constraint| matches!(&constraint.kind, ConstraintKind::Foreign { columns, key_paths, .. } if key_paths.is_empty() && columns.contains(&column));
+        self.program.primary_key.contains(&column)
+            || self.partition_columns.contains(&column)
+            || self.program.table.constraints.iter().any(references)
+            || self.is_referenced(column)
     }
 
     /// Whether a foreign key of another table names the column.

@@ -8,11 +8,11 @@
 //! So the two sides meet at the parent's key. A deferred check takes its S when the transaction commits: until then the parent
 //! can be deleted, and the COMMIT fails.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use planner_binder::foreign_key::{KeyPair, referenced_key};
+use planner_binder::foreign_key::{self, KeyPair, referenced_key};
 use storage::{Datum, Row};
 use txn::{Key, LockName, LockRequest, Mode, RowPart};
 
@@ -67,27 +67,51 @@ impl ForeignKeyQueue {
     }
 
     /// A row was inserted.
-    pub fn inserted(&mut self, program: &Arc<TableProgram>, row: &Row) {
-        self.child(program, row, None);
+    ///
+    /// # Errors
+    /// What the cast in a foreign key on a path raises.
+    pub fn inserted(&mut self, context: &StatementContext, program: &Arc<TableProgram>, row: &Row) -> SqlResult<()> {
+        self.child(context, program, row, None)
     }
 
-    fn child(&mut self, program: &Arc<TableProgram>, row: &Row, old: Option<&Row>) {
+    /// Queues the references that are new at their place. One that only moved within an array is checked again: whoever
+    /// searches for it meanwhile might miss it.
+    fn child(
+        &mut self,
+        context: &StatementContext,
+        program: &Arc<TableProgram>,
+        row: &Row,
+        old: Option<&Row>,
+    ) -> SqlResult<()> {
         for (i, constraint) in program.table.constraints.iter().enumerate() {
-            let ConstraintKind::Foreign { columns, .. } = &constraint.kind else {
+            let Some(key) = foreign_key::Key::of(&constraint.kind) else {
                 continue;
             };
-            let values = pick(row, columns);
-            if old.is_some_and(|old| pick(old, columns) == values) {
-                continue;
-            }
-            if values.iter().all(|value| !value.is_null()) || is_partly_null_and_full(constraint, &values) {
-                self.pending.push_back(Pending::Child {
-                    program: program.clone(),
-                    constraint: i,
-                    values,
-                });
+            let new = if key.paths.is_empty() {
+                let values = pick(row, key.columns);
+                Vec::from_iter(old.is_none_or(|old| pick(old, key.columns) != values).then_some(values))
+            } else {
+                let before = old
+                    .and_then(|old| key.references(old, &*context.session).ok())
+                    .unwrap_or_default();
+                let before: BTreeMap<_, _> = before.into_iter().map(|old| (old.places, old.values)).collect();
+                let after = key.references(row, &*context.session)?.into_iter();
+                after
+                    .filter(|new| before.get(&new.places) != Some(&new.values))
+                    .map(|new| new.values)
+                    .collect()
+            };
+            for values in new {
+                if values.iter().all(|value| !value.is_null()) || is_partly_null_and_full(constraint, &values) {
+                    self.pending.push_back(Pending::Child {
+                        program: program.clone(),
+                        constraint: i,
+                        values,
+                    });
+                }
             }
         }
+        Ok(())
     }
 
     /// A row took a value of the unique index of a deferrable constraint.
@@ -106,6 +130,9 @@ impl ForeignKeyQueue {
     }
 
     /// A row was changed.
+    ///
+    /// # Errors
+    /// As [`Self::inserted`].
     pub fn updated(
         &mut self,
         context: &StatementContext,
@@ -113,10 +140,10 @@ impl ForeignKeyQueue {
         _key: &Key,
         old: &Row,
         new: &Row,
-    ) {
+    ) -> SqlResult<()> {
         // Actions come first: in a table that references itself they may change the values that need a parent.
         self.parent(context, program, old, Some(new));
-        self.child(program, new, Some(old));
+        self.child(context, program, new, Some(old))
     }
 
     /// A row went from one partition to another. Whoever refers to the table both belong to sees it changed.
@@ -291,12 +318,13 @@ impl Writer<'_> {
         values: &[Datum],
     ) -> SqlResult<()> {
         let checked = self.check_child(program, constraint, values).await;
-        let (Err(error), ConstraintKind::Foreign { columns, .. }) =
-            (&checked, &program.table.constraints[constraint].kind)
-        else {
+        let (Err(error), Some(key)) = (
+            &checked,
+            foreign_key::Key::of(&program.table.constraints[constraint].kind),
+        ) else {
             return checked;
         };
-        if error.code() == SqlState::FOREIGN_KEY_VIOLATION && !self.has_row_with(program, columns, values).await? {
+        if error.code() == SqlState::FOREIGN_KEY_VIOLATION && !self.has_row_with(program, key, values).await? {
             return Ok(());
         }
         checked
@@ -304,12 +332,8 @@ impl Writer<'_> {
 
     async fn check_child(&mut self, program: &TableProgram, constraint: usize, values: &[Datum]) -> SqlResult<()> {
         let constraint = &program.table.constraints[constraint];
-        let ConstraintKind::Foreign {
-            columns,
-            table,
-            referenced,
-            ..
-        } = &constraint.kind
+        let (ConstraintKind::Foreign { table, referenced, .. }, Some(own)) =
+            (&constraint.kind, foreign_key::Key::of(&constraint.kind))
         else {
             return Ok(());
         };
@@ -336,11 +360,12 @@ impl Writer<'_> {
         if has_null {
             return Err(error.detail("MATCH FULL does not allow mixing of null and nonnull key values."));
         }
-        let names: Vec<&str> = columns
-            .iter()
-            .map(|at| program.table.columns[*at as usize].name.as_str())
+        let column = |part: usize| program.table.columns[usize::from(own.columns[part])].name.clone();
+        let names = own.names(&program.table).into_iter().enumerate();
+        let names: Vec<String> = names
+            .map(|(part, sql)| own.path(part).map_or_else(|| column(part), |_| sql))
             .collect();
-        let types = columns.iter().map(|at| program.table.columns[*at as usize].ty);
+        let types = own.types(&program.table);
         let shown = describe_values(values.iter().zip(types), &self.eval_context());
         let key = super::violation::key(&program.table, &names.join(", "), &shown, &self.eval_context());
         Err(error.detail(format!("{key} is not present in table \"{}\".", parent.table.name)))
@@ -421,7 +446,10 @@ impl Writer<'_> {
 }
 
 fn is_index_on(index: &Index, columns: &[u16]) -> bool {
-    index.predicate.is_none() && index.keys.len() == columns.len() && columns.iter().all(|at| index.uses_column(*at))
+    index.is_complete_btree()
+        && index.predicate.is_none()
+        && index.keys.len() == columns.len()
+        && columns.iter().all(|at| index.uses_column(*at))
 }
 
 /// Whether an update left a key as it was written: 4.0 and 4.00 are equal, but a cascade copies the difference.

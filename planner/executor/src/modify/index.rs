@@ -5,13 +5,35 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use storage::Datum;
 use storage::key::{KeyOrder, check_size, encode_column, encode_columns};
+use txn::Key;
 
 use crate::catalog::{Index, IndexKey};
 use crate::eval::EvalContext;
+use crate::inverted::terms;
 use crate::modify::program::{IndexProgram, TableProgram};
+use crate::modify::writer::Writer;
 use crate::{SqlError, SqlResult};
 
 pub use planner_binder::key_values::as_key;
+
+impl Writer<'_> {
+    /// Writes how the entries of a row change in the table's inverted indexes. `None` is no row.
+    pub(super) fn write_terms(
+        &self,
+        program: &TableProgram,
+        key: &Key,
+        rows: (Option<&[Datum]>, Option<&[Datum]>),
+    ) -> SqlResult<()> {
+        let (table, transaction) = (program.table.id, &self.context.transaction);
+        for index in &program.inverted {
+            let mut write = |value: Key, is_present| {
+                Ok(transaction.write_index(table, index.index.id, false, &value, key, is_present)?)
+            };
+            terms::change(index, rows, &self.eval_context(), &mut write)?;
+        }
+        Ok(())
+    }
+}
 
 /// The value of a row in an index.
 #[derive(Clone, Debug, PartialEq)]

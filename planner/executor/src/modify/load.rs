@@ -44,7 +44,7 @@ pub struct Load {
 struct TableLoad {
     program: Arc<TableProgram>,
     rows: Sorter,
-    /// One for each of the program's indexes.
+    /// One for each of the program's B-tree indexes, then one for each inverted index.
     entries: Vec<Sorter>,
     row_count: u64,
     row_ids: std::ops::Range<i64>,
@@ -107,11 +107,15 @@ impl Writer<'_> {
             return None;
         }
         let sorter = |target: LoadTarget| self.context.transaction.sorter(target);
-        let entries = program.indexes.iter().map(|index| LoadTarget::Entries {
-            table,
-            index: index.index.id,
-            global: index.index.unique,
-        });
+        let entries = program
+            .indexes
+            .iter()
+            .chain(&program.inverted)
+            .map(|index| LoadTarget::Entries {
+                table,
+                index: index.index.id,
+                global: index.index.unique,
+            });
         tables.push(TableLoad {
             program: program.clone(),
             rows: sorter(LoadTarget::Rows(table)),
@@ -152,8 +156,12 @@ impl Writer<'_> {
                 sorter.push_entry(value, key, (index.index.unique && !is_distinct).then_some(number))?;
             }
         }
+        for (index, sorter) in program.inverted.iter().zip(&mut load.entries[program.indexes.len()..]) {
+            let mut push = |value: txn::Key, _| Ok(sorter.push_entry(&value, key, None)?);
+            crate::inverted::terms::change(index, (None, Some(row)), &self.eval_context(), &mut push)?;
+        }
         self.learn_row(program, row)?;
-        self.queue.inserted(program, row);
+        self.queue.inserted(&self.context, program, row)?;
         load.row_count += 1;
         Ok(load.rows.push_row(key, row, number)?)
     }
@@ -235,7 +243,7 @@ impl Writer<'_> {
             conflicts.extend(transaction.first_conflict(rows).await?.map(|number| (number, None)));
         }
         for (at, entries) in entries.iter().enumerate() {
-            if program.indexes[at].index.unique {
+            if program.indexes.get(at).is_some_and(|index| index.index.unique) {
                 conflicts.extend(
                     transaction
                         .first_conflict(entries)

@@ -11,6 +11,7 @@
 
 pub mod add;
 mod apply;
+pub mod backfill;
 pub mod deferred;
 pub mod delta;
 mod documents;

@@ -3,13 +3,13 @@
 //! What expressions read is derived for the locks already, and what is read must be enough to compute with (PROTOCOL.md L3). So the
 //! parts are the paths that are locked, and the paths that programs of the table look at whether they change or not.
 
+use planner_binder::foreign_key::Key;
 use storage::Path;
 use storage::path::Parts;
 
 use super::derive::{self, PathWrite, PathWriteKind};
 use super::footprint::Derived;
 use super::program::TableProgram;
-use crate::catalog::ConstraintKind;
 use crate::types::oid;
 
 /// The parts of the target row that an UPDATE of these paths needs; `None` if there is no document to take apart.
@@ -39,12 +39,21 @@ pub(super) fn of_update(program: &TableProgram, derived: &[Derived<'_>], read: &
     for path in program.indexes.iter().flat_map(|index| index.reads()) {
         parts.add(path);
     }
-    let mut whole: Vec<u16> = program.primary_key.clone();
-    for constraint in &table.constraints {
-        if let ConstraintKind::Foreign { columns, .. } = &constraint.kind {
-            whole.extend(columns);
-        }
+    for path in program.inverted.iter().flat_map(|index| index.whole_reads(table)) {
+        parts.add(&path);
     }
+    // Of a key that is one path, only the values that are written are looked at.
+    let keys = table
+        .constraints
+        .iter()
+        .filter_map(|constraint| Key::of(&constraint.kind));
+    for path in keys
+        .filter(|key| key.columns.len() > 1 || key.paths.is_empty())
+        .flat_map(Key::reads)
+    {
+        parts.add(&path);
+    }
+    let mut whole: Vec<u16> = program.primary_key.clone();
     whole.extend(
         table
             .live_columns()
@@ -52,6 +61,9 @@ pub(super) fn of_update(program: &TableProgram, derived: &[Derived<'_>], read: &
             .map(|(at, _)| at),
     );
     whole.into_iter().for_each(|column| parts.add(&Path::column(column)));
+    for array in derived.iter().filter_map(|derived| derived.appended.as_ref()) {
+        parts.skip_elements(array);
+    }
     Some(parts)
 }
 

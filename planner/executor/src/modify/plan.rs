@@ -335,8 +335,7 @@ impl Amounts {
     /// # Errors
     /// What their constants raise.
     pub(super) fn of(&self, derived: &[Derived<'_>], scope: &QueryScope) -> SqlResult<CompiledExprs> {
-        let amounts = derived.iter().filter_map(|derived| derived.addition.as_ref());
-        let amounts: Vec<&Expr> = amounts.map(|(_, addition)| addition.amount).collect();
+        let amounts: Vec<&Expr> = derived.iter().filter_map(Derived::amount).collect();
         // Expressions are told apart by where they are: all belong to the one statement this plan was made of.
         let places: Vec<usize> = amounts
             .iter()

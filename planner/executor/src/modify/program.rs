@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use planner_binder::foreign_key::Key;
 use storage::{Action, Datum, Path, PathOp};
 
 use crate::bind::Purpose;
-use crate::catalog::{Catalog, ConstraintKind, Index, IndexSource, Relation};
+use crate::catalog::{Catalog, ConstraintKind, Index, IndexMethod, IndexSource, KeyPath, Relation};
 use crate::eval::{EvalContext, Program, SessionView};
 use crate::modify::documents::{self, DocumentColumn};
 use crate::partition::Routing;
@@ -23,8 +24,10 @@ pub struct TableProgram {
     pub generated: Vec<(u16, RowProgram)>,
     /// CHECK constraints: name, expression.
     pub checks: Vec<(String, RowProgram)>,
-    /// Indexes other than the primary key.
+    /// B-tree indexes other than the primary key.
     pub indexes: Vec<IndexProgram>,
+    /// GIN indexes.
+    pub inverted: Vec<IndexProgram>,
     /// Whatever is computed from the row or constrains it; generated columns come first.
     pub(super) dependents: Vec<Dependent>,
     /// Columns of type jsonb.
@@ -35,18 +38,29 @@ pub struct TableProgram {
     missing: Vec<(u16, Datum)>,
 }
 
-/// A generated column, constraint or index: when one of the paths that it reads is written, all of them must stand still.
+/// A generated column, constraint or index: when one of its triggers is written, all that it reads must stand still.
 pub(super) struct Dependent {
     /// What it is, for EXPLAIN (LOCKS).
     pub(super) name: String,
+    pub(super) triggers: Vec<Path>,
+    /// The same paths, unless it looks only at what is written below its triggers.
     pub(super) reads: Vec<Path>,
     /// The column that it fills, if it is a generated one.
     pub(super) generates: Option<u16>,
 }
 
 impl Dependent {
+    fn new(name: String, reads: Vec<Path>) -> Self {
+        Self {
+            name,
+            triggers: reads.clone(),
+            reads,
+            generates: None,
+        }
+    }
+
     pub(super) fn is_touched(&self, is_written: impl Fn(&Path) -> bool) -> bool {
-        self.reads.iter().any(is_written)
+        self.triggers.iter().any(is_written)
     }
 }
 
@@ -58,9 +72,37 @@ pub struct IndexProgram {
     pub keys: Vec<RowProgram>,
     /// Predicate of a partial index.
     pub predicate: Option<RowProgram>,
+    /// For each key that is only a place inside a document: the column and the path.
+    pub(super) paths: Vec<Option<(u16, KeyPath)>>,
 }
 
 impl IndexProgram {
+    /// Of an inverted index, what every update needs: its predicate, and the keys that are computed. The entries of a key that
+    /// is a column or a place in one follow from what is written alone (GIN2).
+    pub(super) fn whole_reads(&self, table: &Relation) -> Vec<Path> {
+        let is_computed = |(position, program): &(usize, &RowProgram)| {
+            let is_place = matches!(self.index.keys[*position].source, IndexSource::Column(_))
+                || self.paths[*position]
+                    .as_ref()
+                    .is_some_and(|(_, path)| path.cast.is_none());
+            !is_place
+                || program
+                    .reads
+                    .iter()
+                    .any(|path| table.columns[usize::from(path.column)].generated)
+        };
+        let computed = self
+            .keys
+            .iter()
+            .enumerate()
+            .filter(is_computed)
+            .map(|(_, program)| program);
+        computed
+            .chain(&self.predicate)
+            .flat_map(|program| program.reads.clone())
+            .collect()
+    }
+
     /// Paths of the row that decide about the entry.
     pub fn reads(&self) -> impl Iterator<Item = &Path> {
         self.keys
@@ -83,6 +125,7 @@ impl TableProgram {
             generated: Vec::new(),
             checks: Vec::new(),
             indexes: Vec::new(),
+            inverted: Vec::new(),
             dependents: Vec::new(),
             documents: documents::columns_of(table),
             routing: Routing::new(catalog, session, table)?,
@@ -134,11 +177,21 @@ impl TableProgram {
                 .as_deref()
                 .map(|text| row(text, Purpose::IndexPredicate, None))
                 .transpose()?;
-            program.indexes.push(IndexProgram {
+            let paths = index
+                .keys
+                .iter()
+                .map(|key| key_path(catalog, session, table, &key.source));
+            let compiled = IndexProgram {
                 index: index.clone(),
                 keys,
                 predicate,
-            });
+                paths: paths.collect(),
+            };
+            match index.method {
+                IndexMethod::Btree => program.indexes.push(compiled),
+                IndexMethod::Gin => program.inverted.push(compiled),
+                IndexMethod::Hnsw { .. } => {}
+            }
         }
         program.dependents = program.find_dependents();
         Ok(program)
@@ -146,9 +199,11 @@ impl TableProgram {
 
     fn find_dependents(&self) -> Vec<Dependent> {
         let generated = self.generated.iter().map(|(at, generated)| Dependent {
-            name: format!("generated column {}", self.table.columns[usize::from(*at)].name),
-            reads: generated.reads.clone(),
             generates: Some(*at),
+            ..Dependent::new(
+                format!("generated column {}", self.table.columns[usize::from(*at)].name),
+                generated.reads.clone(),
+            )
         });
         let checks = self.checks.iter();
         let checks = checks.map(|(name, check)| (format!("constraint {name}"), check.reads.clone()));
@@ -157,25 +212,39 @@ impl TableProgram {
         let domains = domains.map(|(at, column)| (format!("the domain of {}", column.name), vec![Path::column(at)]));
         let indexes = self.indexes.iter();
         let indexes = indexes.map(|index| (format!("index {}", index.index.name), index.reads().cloned().collect()));
-        // A parent is looked for by all columns of its key, those that stay too.
-        let foreign = self
-            .table
-            .constraints
-            .iter()
-            .filter_map(|constraint| match &constraint.kind {
-                ConstraintKind::Foreign { columns, .. } if columns.len() > 1 => {
-                    let reads = columns.iter().copied().map(Path::column).collect();
-                    Some((format!("constraint {}", constraint.name), reads))
-                }
-                _ => None,
+        let others = checks
+            .chain(domains)
+            .chain(indexes)
+            .map(|(name, reads)| Dependent::new(name, reads));
+        let mut dependents: Vec<Dependent> = generated.chain(others).collect();
+        for constraint in &self.table.constraints {
+            // A parent is looked for by all parts of its key, those that stay too.
+            let Some(key) = Key::of(&constraint.kind).filter(|key| key.columns.len() > 1 || !key.paths.is_empty())
+            else {
+                continue;
+            };
+            let mut dependent = Dependent::new(format!("constraint {}", constraint.name), key.reads());
+            if key.columns.len() == 1 && !self.table.columns[usize::from(key.columns[0])].generated {
+                dependent.reads.clear();
+            }
+            dependents.push(dependent);
+        }
+        for index in &self.inverted {
+            let all = Dependent::new(format!("index {}", index.index.name), index.reads().cloned().collect());
+            // A row that enters or leaves a partial index does so with all its entries.
+            if let Some(predicate) = &index.predicate {
+                let triggers = predicate.reads.clone();
+                dependents.push(Dependent {
+                    triggers,
+                    ..Dependent::new(all.name.clone(), all.reads.clone())
+                });
+            }
+            dependents.push(Dependent {
+                reads: index.whole_reads(&self.table),
+                ..all
             });
-        let others = checks.chain(domains).chain(indexes).chain(foreign);
-        let others = others.map(|(name, reads)| Dependent {
-            name,
-            reads,
-            generates: None,
-        });
-        generated.chain(others).collect()
+        }
+        dependents
     }
 
     /// Completes a stored row: columns added since it was written get their missing values. Returns the number of
@@ -242,4 +311,22 @@ impl TableProgram {
         }
         Ok(())
     }
+}
+
+/// The column and the path of an index key that is only a place inside a document.
+fn key_path(
+    catalog: &Catalog,
+    session: &dyn SessionView,
+    table: &Relation,
+    source: &IndexSource,
+) -> Option<(u16, KeyPath)> {
+    let IndexSource::Expression(text) = source else {
+        return None;
+    };
+    let expr = crate::parse::parse_expression(text).ok()?;
+    let (name, path) = KeyPath::of(&expr, &|ty| crate::stored::column_type(catalog, session, ty)).ok()??;
+    let (at, _) = table
+        .live_columns()
+        .find(|(_, column)| column.name == name && column.ty.oid == types::oid::JSONB)?;
+    Some((at, path))
 }

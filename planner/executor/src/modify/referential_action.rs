@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use futures::StreamExt;
-use planner_binder::foreign_key::KeyPair;
-use storage::{Datum, Path, Row};
+use planner_binder::foreign_key::{self, KeyPair, Reference};
+use storage::{Action, Datum, Jsonb, Path, PathOp, Row};
 use txn::{Isolation, Key, KeyRange, Mode, RowPart};
 
 use super::index;
-use super::program::TableProgram;
+use super::program::{IndexProgram, TableProgram};
 use super::violation::{self, describe_values, name_table};
 use super::writer::{Change, Writer, row_lock};
-use crate::catalog::{Constraint, ConstraintKind, Index, IndexSource, ReferentialAction, Relation};
+use crate::catalog::{Constraint, ConstraintKind, IndexSource, KeyPath, ReferentialAction, Relation};
 use crate::eval::SessionView;
 use crate::partition::Mapping;
 use crate::partition::routing::members;
@@ -20,29 +20,72 @@ use crate::{SqlError, SqlResult, SqlState};
 /// The rows to look for in one table: those whose columns reference a key.
 #[derive(Clone, Copy)]
 struct Search<'a> {
-    columns: &'a [u16],
+    own: foreign_key::Key<'a>,
     pairs: &'a [KeyPair],
     /// In the parent's types.
     key: &'a [Datum],
 }
 
 impl Search<'_> {
+    /// The references of a row to the key.
+    fn references(&self, row: &[Datum], session: &dyn SessionView) -> Vec<Reference> {
+        let matches = |reference: &Reference| {
+            let mut parts = reference.values.iter().zip(self.pairs).zip(self.key);
+            parts.all(|((own, pair), value)| pair.matches(own, value, session))
+        };
+        // Only a constraint that is not validated can have rows whose cast fails.
+        let mut references = self.own.references(row, session).unwrap_or_default();
+        references.retain(matches);
+        references
+    }
+
     fn matches(&self, row: &[Datum], session: &dyn SessionView) -> bool {
-        let mut columns = self.columns.iter().zip(self.pairs).zip(self.key);
+        if !self.own.paths.is_empty() {
+            return !self.references(row, session).is_empty();
+        }
+        let mut columns = self.own.columns.iter().zip(self.pairs).zip(self.key);
         columns.all(|((at, pair), value)| pair.matches(&row[usize::from(*at)], value, session))
     }
 
-    /// For each of an index's first keys, its place among the columns; `None` unless they are these columns, in any order.
-    fn places_in(&self, index: &Index) -> Option<Vec<usize>> {
-        let place = |source: &IndexSource| match source {
-            IndexSource::Column(at) => self.columns.iter().position(|column| column == at),
-            IndexSource::Expression(_) => None,
+    /// For each of an index's first keys, its place among the parts; `None` unless they are these parts, in any order.
+    fn places_in(&self, index: &IndexProgram) -> Option<Vec<usize>> {
+        let is_key = |part: usize, position: usize| match (self.own.path(part), &index.index.keys[position].source) {
+            (None, IndexSource::Column(at)) => *at == self.own.columns[part],
+            (Some(path), IndexSource::Expression(_)) => {
+                let is_it = |(at, indexed): &(u16, KeyPath)| *at == self.own.columns[part] && indexed == path;
+                index.paths[position].as_ref().is_some_and(is_it) && index.index.keys[position].ty.oid == path.ty().oid
+            }
+            _ => false,
         };
-        let places: Vec<usize> = index.keys.iter().map_while(|key| place(&key.source)).collect();
-        let is_leading = |column: &u16| places.iter().any(|place| self.columns[*place] == *column);
-        let is_usable = index.predicate.is_none() && self.pairs.iter().all(|pair| pair.has_probe());
-        (is_usable && self.columns.iter().all(is_leading)).then_some(places)
+        let parts = 0..self.pairs.len();
+        let place = |position: usize| parts.clone().find(|part| is_key(*part, position));
+        let places: Vec<usize> = (0..index.keys.len()).map_while(place).collect();
+        let is_usable = is_whole(index) && self.pairs.iter().all(|pair| pair.has_probe());
+        (is_usable && parts.clone().all(|part| places.contains(&part))).then_some(places)
     }
+
+    /// The ranges of an inverted index that all such rows have an entry in.
+    fn ranges_in(&self, index: &IndexProgram, session: &dyn SessionView) -> Option<Vec<KeyRange>> {
+        let parts =
+            (0..self.pairs.len()).filter(|part| self.pairs[*part].is_json_text && self.pairs[*part].has_probe());
+        parts.filter(|_| is_whole(index)).find_map(|part| {
+            let position = index
+                .index
+                .keys
+                .iter()
+                .position(|key| matches!(key.source, IndexSource::Column(at) if at == self.own.columns[part]))?;
+            let text = self.pairs[part].probe(&self.key[part], session)?;
+            Some(crate::inverted::holding(
+                position,
+                self.own.path(part)?.names(),
+                crate::types::as_str(&text).ok()?,
+            ))
+        })
+    }
+}
+
+fn is_whole(index: &IndexProgram) -> bool {
+    index.predicate.is_none() && !index.index.is_building
 }
 
 /// A row that refers to another.
@@ -50,6 +93,8 @@ struct Child {
     program: Arc<TableProgram>,
     /// The columns it does that with.
     columns: Vec<u16>,
+    /// Where in them.
+    references: Vec<Reference>,
     key: Key,
     row: Row,
     /// Number of its columns that are stored.
@@ -72,6 +117,7 @@ impl Writer<'_> {
         };
         let ConstraintKind::Foreign {
             columns,
+            key_paths: paths,
             referenced,
             on_delete,
             set_on_delete,
@@ -83,7 +129,7 @@ impl Writer<'_> {
         };
         let pairs = KeyPair::of(&constraint.kind, &program.table, parent);
         let search = Search {
-            columns,
+            own: foreign_key::Key { columns, paths },
             pairs: &pairs,
             key: old,
         };
@@ -101,7 +147,7 @@ impl Writer<'_> {
             for child in children {
                 self.check_seen(child.program.table.id, &child.key).await?;
                 match self.new_values(&program.table, search, action, new.as_deref(), &set)? {
-                    Some(values) => self.follow(&program, child, &set, values).await?,
+                    Some(values) => self.follow(&program, child, (search, &set), values).await?,
                     None => self.delete(&child.program, &child.key, &child.row).await?,
                 }
             }
@@ -128,13 +174,17 @@ impl Writer<'_> {
     pub(super) async fn has_row_with(
         &mut self,
         program: &Arc<TableProgram>,
-        columns: &[u16],
+        own: foreign_key::Key<'_>,
         values: &[Datum],
     ) -> SqlResult<bool> {
-        let types = columns.iter().map(|at| program.table.columns[usize::from(*at)].ty);
-        let pairs: Vec<KeyPair> = types.map(|ty| KeyPair { child: ty, parent: ty }).collect();
+        let pair = |(part, ty)| KeyPair {
+            child: ty,
+            parent: ty,
+            is_json_text: own.path(part).is_some_and(|path| path.cast.is_none()),
+        };
+        let pairs: Vec<KeyPair> = own.types(&program.table).into_iter().enumerate().map(pair).collect();
         let search = Search {
-            columns,
+            own,
             pairs: &pairs,
             key: values,
         };
@@ -155,9 +205,12 @@ impl Writer<'_> {
         for leaf in members(&self.context.catalog, &program.table)?.tables {
             let leaf = self.executor.program(&self.context, leaf.id)?;
             let mapping = Mapping::between(&program.table, &leaf.table);
-            let columns: Vec<u16> = search.columns.iter().filter_map(|at| mapping.place(*at)).collect();
+            let columns: Vec<u16> = search.own.columns.iter().filter_map(|at| mapping.place(*at)).collect();
             let search = Search {
-                columns: &columns,
+                own: foreign_key::Key {
+                    columns: &columns,
+                    ..search.own
+                },
                 ..search
             };
             children.append(&mut self.find_children(&leaf, search, lock).await?);
@@ -185,10 +238,12 @@ impl Writer<'_> {
                 continue;
             };
             let stored_width = program.complete(&mut row);
-            if search.matches(&row, &*self.context.session) {
+            let references = search.references(&row, &*self.context.session);
+            if !references.is_empty() {
                 children.push(Child {
                     program: program.clone(),
-                    columns: search.columns.to_vec(),
+                    columns: search.own.columns.to_vec(),
+                    references,
                     key,
                     row,
                     stored_width,
@@ -204,8 +259,10 @@ impl Writer<'_> {
     async fn child_candidates(&mut self, program: &Arc<TableProgram>, search: Search<'_>) -> SqlResult<Vec<Key>> {
         let (table, transaction) = (program.table.id, &self.context.transaction);
         let session = &*self.context.session;
-        let mut indexes = program.indexes.iter().map(|index| &index.index);
-        let indexed = indexes.find_map(|index| Some((index, search.places_in(index)?)));
+        let indexed = program
+            .indexes
+            .iter()
+            .find_map(|index| Some((&index.index, search.places_in(index)?)));
         let mut keys = Vec::new();
         if let Some((index, places)) = indexed {
             let probe = |place: &usize| search.pairs[*place].probe(&search.key[*place], session);
@@ -219,6 +276,21 @@ impl Writer<'_> {
             while let Some(batch) = entries.next().await {
                 keys.extend(batch?.into_iter().map(|(_, key)| key));
             }
+            return Ok(keys);
+        }
+        if let Some((index, ranges)) = program
+            .inverted
+            .iter()
+            .find_map(|index| Some((index.index.id, search.ranges_in(index, session)?)))
+        {
+            for range in ranges {
+                let mut entries = transaction.scan_index_newest(table, index, false, range);
+                while let Some(batch) = entries.next().await {
+                    keys.extend(batch?.into_iter().map(|(_, key)| key));
+                }
+            }
+            keys.sort_unstable();
+            keys.dedup();
             return Ok(keys);
         }
         let mut rows = transaction.scan_newest(table, KeyRange::default(), false);
@@ -304,10 +376,19 @@ impl Writer<'_> {
                     .collect()
             }
             (ReferentialAction::SetDefault, _) => {
-                let columns = set.iter().map(|place| &search.columns[*place]);
-                columns
-                    .map(|at| self.executor.default_value(&self.context, table, *at))
-                    .collect()
+                let default = |part: &usize| {
+                    let value = self
+                        .executor
+                        .default_value(&self.context, table, search.own.columns[*part])?;
+                    Ok(match (search.own.path(*part), &value) {
+                        (Some(path), Datum::Jsonb(document)) => {
+                            let first = path.find(document.view()).into_iter().next();
+                            first.map_or(Datum::Null, |(_, value)| Datum::Jsonb(document.share(value)))
+                        }
+                        _ => value,
+                    })
+                };
+                set.iter().map(default).collect()
             }
             (ReferentialAction::SetNull | ReferentialAction::NoAction | ReferentialAction::Restrict, _) => {
                 Ok(vec![Datum::Null; set.len()])
@@ -316,24 +397,58 @@ impl Writer<'_> {
         values.map(Some)
     }
 
+    /// A new value of a reference inside a document. It is a number if the old one was and it can be, and else a string.
+    fn as_json(&self, value: &Datum, pair: KeyPair, row: &Row, path: &Path) -> SqlResult<Jsonb> {
+        let mut text = String::new();
+        match value {
+            Datum::Null => return Ok(Jsonb::null()),
+            Datum::Jsonb(value) => return Ok(value.clone()),
+            _ => crate::types::output(pair.child, value, &*self.context.session, &mut text)?,
+        }
+        let steps: Vec<String> = path.steps.iter().map(ToString::to_string).collect();
+        let was_number = matches!(&row[usize::from(path.column)], Datum::Jsonb(old)
+            if old.view().path(&steps).is_some_and(|old| old.as_number().is_some()));
+        let number = Jsonb::parse(&text)
+            .ok()
+            .filter(|new| was_number && new.view().as_number().is_some() && new.to_string() == text);
+        Ok(number.unwrap_or_else(|| Jsonb::string(&text)))
+    }
+
     /// Gives a child new values. It may move among the partitions of `root`, which declares the foreign key.
     async fn follow(
         &mut self,
         root: &Arc<TableProgram>,
         child: Child,
-        set: &[usize],
+        (search, set): (Search<'_>, &[usize]),
         values: Vec<Datum>,
     ) -> SqlResult<()> {
         let Child {
             program,
             columns,
+            references,
             key,
             row,
             stored_width,
         } = &child;
         let mut changed = row.clone();
         for (place, value) in set.iter().zip(values) {
-            changed[usize::from(columns[*place])] = value;
+            let column = columns[*place];
+            if search.own.path(*place).is_none() {
+                changed[usize::from(column)] = value;
+                continue;
+            }
+            for reference in references {
+                let path = Path::new(column, reference.places[*place].iter().cloned());
+                let value = self.as_json(&value, search.pairs[*place], row, &path)?;
+                let action = match path.steps.is_empty() {
+                    true => Action::SetColumn(Datum::Jsonb(value)),
+                    false => Action::Set {
+                        value,
+                        create_parents: false,
+                    },
+                };
+                storage::path::apply_all(&mut changed, &[PathOp { path, action }]).map_err(txn::TxnError::from)?;
+            }
         }
         if program.table.is_partition() && !self.belongs(program, &changed)? {
             if root.routing.is_none() {
@@ -346,9 +461,10 @@ impl Writer<'_> {
         program.generate(&mut changed, &context)?;
         program.check(&changed, &context)?;
         let generated = program.generated.iter().map(|(at, _)| *at);
-        let paths: Vec<Path> = columns.iter().copied().chain(generated).map(Path::column).collect();
+        let paths = super::derive::minimal(columns.iter().copied().chain(generated).map(Path::column).collect());
         let change = Change {
             paths: &paths,
+            appended: &[],
             additions: &[],
             old: row,
             stored_width: *stored_width,

@@ -292,7 +292,7 @@ fn is_addition(derived: &[Derived<'_>], (at, increment): &(usize, AddIncrement),
 fn additions_of(derived: &[Derived<'_>], amounts: &[Datum]) -> Vec<(usize, AddIncrement)> {
     let with_amount = |(at, derived): (usize, &Derived<'_>)| {
         let (place, addition) = derived.addition.as_ref()?;
-        Some((at, addition.increment(amounts.get(*place)?)?))
+        Some((at, addition.increment(amounts.get(*place))?))
     };
     derived.iter().enumerate().filter_map(with_amount).collect()
 }

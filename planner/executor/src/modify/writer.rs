@@ -46,6 +46,8 @@ pub enum Inserted {
 pub struct Change<'a> {
     /// Paths to write, resolved against the locked row; a path without steps is a whole column.
     pub paths: &'a [Path],
+    /// Those of them that are only appended to if they hold an array. `old` and `new` may both lack its earlier elements.
+    pub appended: &'a [Path],
     /// Numbers to add to, and what is added.
     pub additions: &'a [(Path, AddIncrement)],
     /// The row before.
@@ -213,9 +215,12 @@ impl<'a> Writer<'a> {
     }
 
     /// Queues the foreign keys of a row that exists already (ADD CONSTRAINT), which are looked at now even if they are deferred.
-    pub fn queue_inserted(&mut self, program: &Arc<TableProgram>, row: &Row) {
+    ///
+    /// # Errors
+    /// What the cast in a foreign key on a path raises.
+    pub fn queue_inserted(&mut self, program: &Arc<TableProgram>, row: &Row) -> SqlResult<()> {
         self.is_immediate = true;
-        self.queue.inserted(program, row);
+        self.queue.inserted(&self.context, program, row)
     }
 
     pub(super) async fn lock(&self, requests: Vec<LockRequest>) -> SqlResult<()> {
@@ -358,8 +363,9 @@ impl<'a> Writer<'a> {
         {
             self.write_entry(table, index, entry, &key, true)?;
         }
+        self.write_terms(program, &key, (None, Some(&row)))?;
         self.learn_row(program, &row)?;
-        self.queue.inserted(program, &row);
+        self.queue.inserted(&self.context, program, &row)?;
         self.note_row(table, &key, true);
         self.context.transaction.write(table, &key, RowWrite::Put(row))?;
         self.context.session.count(table, RelationEvent::Insert);
@@ -465,6 +471,7 @@ impl<'a> Writer<'a> {
         {
             self.write_entry(table, index, entry, key, false)?;
         }
+        self.write_terms(program, key, (Some(old), None))?;
         self.note_row(table, key, false);
         self.context.transaction.write(table, key, write)?;
         self.context.session.count(table, RelationEvent::Delete);
@@ -479,6 +486,7 @@ impl<'a> Writer<'a> {
         let table = program.table.id;
         let Change {
             paths,
+            appended,
             additions,
             old,
             stored_width,
@@ -572,15 +580,17 @@ impl<'a> Writer<'a> {
                 self.write_entry(table, index, entry, &new_key, true)?;
             }
         }
-        self.queue.updated(&self.context, program, key, old, &new);
+        self.queue.updated(&self.context, program, key, old, &new)?;
+        self.write_terms(program, key, (Some(old), (!is_moved).then_some(&new)))?;
         if is_moved {
+            self.write_terms(program, &new_key, (None, Some(&new)))?;
             self.learn_row(program, &new)?;
             self.note_row(table, key, false);
             let moved = RowWrite::Move(new_key.clone());
             self.context.transaction.write(table, key, moved)?;
             self.context.transaction.write(table, &new_key, RowWrite::Put(new))?;
         } else {
-            let mut operations = operations(paths, &new);
+            let mut operations = operations(paths, appended, (old, &new));
             self.learn_operations(program, &operations)?;
             // The old value of a generated column is not read.
             operations = narrowed(operations, old, |at| !program.table.columns[usize::from(at)].generated);
@@ -662,7 +672,14 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn write_entry(&mut self, table: u32, index: &Index, entry: &Entry, key: &Key, present: bool) -> SqlResult<()> {
+    pub(super) fn write_entry(
+        &mut self,
+        table: u32,
+        index: &Index,
+        entry: &Entry,
+        key: &Key,
+        present: bool,
+    ) -> SqlResult<()> {
         if index.unique && !index.deferrable && !entry.is_distinct {
             let holder = present.then(|| key.clone());
             self.writes
@@ -749,7 +766,7 @@ pub fn row_lock(table: u32, key: &Key, part: RowPart, mode: Mode) -> LockRequest
     }
 }
 
-fn value_lock(table: &Relation, index: &Index, entry: &Entry, key: &Key) -> LockRequest {
+pub(super) fn value_lock(table: &Relation, index: &Index, entry: &Entry, key: &Key) -> LockRequest {
     // Rows that are distinct by a NULL do not exclude each other, so only the entry is locked, not the value.
     let is_value = index.unique && !entry.is_distinct;
     let name = LockName::IndexValue {

@@ -3,9 +3,12 @@
 use std::cmp::Ordering;
 use std::ops::{Bound, RangeBounds};
 
+use planner_binder::key_values::as_key;
 use storage::Datum;
 
+use crate::Type;
 use crate::catalog::statistics::{ColumnStatistics, decode};
+use crate::types::oid;
 
 /// Microseconds of a day.
 pub(crate) const DAY: i64 = 86_400_000_000;
@@ -20,6 +23,8 @@ pub(crate) struct Distribution {
     histogram: Vec<Datum>,
     /// Of a JSON path: the type that values are converted to before they are looked up.
     path_type: Option<u32>,
+    /// Whether trailing blanks do not count, as in `char(n)`.
+    is_padded: bool,
 }
 
 /// The number of distinct values of a column, if its type has an order.
@@ -32,7 +37,11 @@ pub(crate) fn distinct_count(statistics: &ColumnStatistics, rows: f64) -> Option
 impl Distribution {
     /// Values that cannot be decoded are left out: they only make the estimate worse.
     pub(crate) fn new(statistics: &ColumnStatistics, rows: f64) -> Distribution {
-        let value = |text: &String| decode(statistics.type_oid, text).ok();
+        let is_padded = statistics.type_oid == oid::BPCHAR;
+        let value = |text: &String| {
+            let text = if is_padded { text.trim_end_matches(' ') } else { text };
+            decode(statistics.type_oid, text).ok()
+        };
         let common = statistics.common.iter();
         let common = common.filter_map(|(text, share)| Some((value(text)?, f64::from(*share))));
         Distribution {
@@ -42,6 +51,7 @@ impl Distribution {
             common: common.collect(),
             histogram: statistics.histogram.iter().filter_map(value).collect(),
             path_type: None,
+            is_padded,
         }
     }
 
@@ -57,6 +67,7 @@ impl Distribution {
     pub(crate) fn comparable(&self, value: Datum) -> Option<Datum> {
         match self.path_type {
             Some(ty) => super::json_path::as_stored(&value, ty),
+            None if self.is_padded => Some(as_key(&value, Type::new(oid::BPCHAR)).into_owned()),
             None => Some(value),
         }
     }
@@ -157,6 +168,7 @@ mod tests {
         let column = Distribution {
             rows: 1000.0,
             path_type: None,
+            is_padded: false,
             nulls: 0.1,
             distinct: 401.0,
             common: vec![(Datum::Int4(7), 0.5)],

@@ -146,7 +146,7 @@ impl Estimator<'_> {
             .filter_map(|conjunct| self.indexed_column(conjunct))
             .collect();
         let by_prefix = (scan.table.indexes.iter())
-            .filter(|index| index.predicate.is_none() && index.keys.len() > 1)
+            .filter(|index| index.is_complete_btree() && index.predicate.is_none() && index.keys.len() > 1)
             .map(|index| self.prefix_share(scan, index, conjuncts) * FETCH_COST);
         rows_of_table(&scan.table) * indexed.iter().map(through).chain(by_prefix).fold(1.0, f64::min)
     }

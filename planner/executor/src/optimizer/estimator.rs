@@ -65,7 +65,9 @@ impl Origin {
     pub(crate) fn indexes(&self) -> impl Iterator<Item = &Index> {
         let leads = |index: &&Index| {
             let first = index.keys.first().map(|key| &key.source);
-            index.predicate.is_none() && matches!(first, Some(IndexSource::Column(column)) if *column == self.position)
+            index.is_complete_btree()
+                && index.predicate.is_none()
+                && matches!(first, Some(IndexSource::Column(column)) if *column == self.position)
         };
         self.table.indexes.iter().filter(|_| self.path.is_none()).filter(leads)
     }

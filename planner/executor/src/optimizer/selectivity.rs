@@ -193,7 +193,12 @@ impl Estimator<'_> {
             ExprKind::Call { function, args } => match (Prefix::of(function), args.as_slice()) {
                 (Some(prefix), [column, pattern]) => self.starting(column, prefix, pattern),
                 (None, [column, document]) if function.name == "jsonb_contains" && !function.is_routine() => {
-                    self.containing(column, document).unwrap_or(OTHER)
+                    self.containing(column, document).unwrap_or(EQUAL)
+                }
+                (None, _)
+                    if crate::inverted::Test::of(function, true).is_some() || function.name == "jsonb_contained" =>
+                {
+                    EQUAL
                 }
                 (None, [column, pattern]) if function.name == "textnlike" && !function.is_routine() => {
                     (1.0 - self.starting(column, Prefix::Pattern, pattern) - self.nulls(column, 0.0)).max(0.0)

@@ -6,8 +6,10 @@ use txn::{IndexId, Key, KeyRange};
 
 use crate::catalog::{Index, IndexKey, Relation};
 use crate::eval::{EvalContext, Program};
+use crate::inverted::InvertedAccess;
 use crate::optimizer::comparisons::Prefix;
 use crate::relational::bounds::{End, KeyBound, Narrowed};
+use crate::vector::NearestAccess;
 use crate::{SqlError, SqlResult};
 
 pub use planner_binder::key_values::key_value;
@@ -20,6 +22,10 @@ pub enum Access {
     Full,
     /// Rows by a condition on the leading columns of an index (the primary key is one).
     Index(IndexAccess),
+    /// Rows by the terms of an inverted index.
+    Inverted(InvertedAccess),
+    /// Enough of the rows that are nearest to a vector for the sort above; all rows if the index cannot answer.
+    Nearest(Box<NearestAccess>),
     /// The rows of several paths, each row once: the arms of an OR.
     Union {
         /// The paths.
@@ -80,6 +86,13 @@ pub enum Target {
         /// Ranges of encoded values.
         ranges: Vec<KeyRange>,
     },
+    /// Rows that have an entry of an inverted index in every clause.
+    Inverted {
+        /// Index.
+        index: IndexId,
+        /// The ranges of each clause.
+        clauses: Vec<Vec<KeyRange>>,
+    },
     /// The rows of several other targets, each row once.
     Union(Vec<Target>),
 }
@@ -110,8 +123,9 @@ impl Access {
     /// Which of the scan's conditions it uses, by position.
     pub fn conditions(&self) -> &[usize] {
         match self {
-            Access::Full => &[],
+            Access::Full | Access::Nearest(_) => &[],
             Access::Index(access) => &access.conditions,
+            Access::Inverted(access) => &access.conditions,
             Access::Union { condition, .. } => std::slice::from_ref(condition),
         }
     }
@@ -121,6 +135,8 @@ impl Access {
         let mut indexes: Vec<IndexId> = match self {
             Access::Full => Vec::new(),
             Access::Index(access) => vec![access.index],
+            Access::Inverted(access) => vec![access.index],
+            Access::Nearest(access) => vec![access.definition.index],
             Access::Union { arms, .. } => arms
                 .iter()
                 .flat_map(|arm| &arm.access)
@@ -135,8 +151,9 @@ impl Access {
     /// The rows to read, for the values that the programs have now.
     pub fn targets(&self, table: &Relation, context: &EvalContext<'_>) -> SqlResult<Target> {
         match self {
-            Access::Full => Ok(Target::all()),
+            Access::Full | Access::Nearest(_) => Ok(Target::all()),
             Access::Index(access) => access.targets(table, context),
+            Access::Inverted(access) => Ok(access.targets(index_of(table, access.index)?, context)),
             Access::Union { arms, .. } => Ok(union_targets(arms, table, context)),
         }
     }
@@ -189,12 +206,7 @@ impl IndexAccess {
     }
 
     fn targets(&self, table: &Relation, context: &EvalContext<'_>) -> SqlResult<Target> {
-        let Some(index) = table.indexes.iter().find(|index| index.id == self.index) else {
-            return Err(SqlError::new(
-                crate::SqlState::INTERNAL_ERROR,
-                format!("index {} is gone", self.index),
-            ));
-        };
+        let index = index_of(table, self.index)?;
         let orders = key_orders(index);
         let mut prefix = Vec::new();
         for (position, program) in self.equal.iter().enumerate() {
@@ -269,6 +281,11 @@ impl IndexAccess {
             target(index, ranges)
         })
     }
+}
+
+fn index_of(table: &Relation, id: IndexId) -> SqlResult<&Index> {
+    let found = table.indexes.iter().find(|index| index.id == id);
+    found.ok_or_else(|| SqlError::new(crate::SqlState::INTERNAL_ERROR, format!("index {id} is gone")))
 }
 
 /// The value that a key must have; `None` if it cannot.

@@ -26,6 +26,7 @@ pub mod covering;
 mod deep;
 pub mod evaluator;
 pub mod keyed;
+mod late_index;
 pub mod memory;
 pub mod operators;
 pub mod plan;

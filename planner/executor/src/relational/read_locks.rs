@@ -102,7 +102,7 @@ impl ReadLocks {
         let keys = match target {
             Target::Nothing => return Ok(()),
             Target::Keys(keys) => Some(keys.as_slice()),
-            Target::Ranges(_) | Target::IndexRanges { .. } | Target::Union(_) => None,
+            Target::Ranges(_) | Target::IndexRanges { .. } | Target::Inverted { .. } | Target::Union(_) => None,
         };
         self.source
             .settle_additions(self.table, keys, &self.paths, self.wait)
@@ -129,7 +129,8 @@ impl ReadLocks {
                 let interval = |range| self.interval(plan, primary_key(plan), false, range);
                 ranges.iter().flat_map(interval).collect()
             }
-            Target::Ranges(_) => self.all_rows(),
+            // The entries of an inverted index have no locks.
+            Target::Ranges(_) | Target::Inverted { .. } => self.all_rows(),
             Target::IndexRanges { index, global, ranges } => {
                 let interval = |range| self.interval(plan, *index, *global, range);
                 ranges.iter().flat_map(interval).collect()

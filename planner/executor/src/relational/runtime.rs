@@ -28,6 +28,7 @@ use crate::relational::read_paths::{ColumnReads, QueryReads};
 use crate::relational::source::RowSource;
 use crate::routine::RoutineCall;
 use crate::session::ExecutionSession;
+use crate::vector::{Definition, Found, Question};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Rows of a running query, in batches.
@@ -46,6 +47,11 @@ pub trait ModifyHook: Send + Sync {
     /// Rows of a relation that the server computes.
     async fn system_rows(&self, relation: &Relation, _: Option<&SystemLookup>) -> SqlResult<SystemRows> {
         Err(SqlError::unsupported(format!("reading {} here", relation.name)))
+    }
+
+    /// Asks the graphs of an HNSW index; `None` if the table must be read instead.
+    async fn ask_graphs(&self, _: &Definition, _: &Question) -> SqlResult<Option<Found>> {
+        Ok(None)
     }
 
     /// The columnar engine; without one, every plan runs row by row.

@@ -1,13 +1,16 @@
 //! RowSource: where scans read. The transaction in production, tables in memory in tests.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use storage::{Engine, Path, Row};
 use txn::transaction::{EntryStream, RowStream};
 use txn::{IndexId, Isolation, Key, KeyRange, LockRequest, LockWait, LockedRow, Selection, ShardRows, Shares, TableId};
 
 use crate::SqlResult;
+use crate::catalog::{Relation, registry};
 use crate::statement::StatementContext;
 
 /// What operators read through and lock with.
@@ -29,6 +32,10 @@ pub trait RowSource: Send + Sync {
     }
     /// Entries of an index in value order, as of the same snapshot as the rows.
     fn scan_index(&self, table: TableId, index: IndexId, global: bool, range: KeyRange, reverse: bool) -> EntryStream;
+    /// Whether these indexes were complete at the snapshot. One that was built later has no entries there.
+    async fn has_indexes(&self, _: &Relation, _: &[IndexId]) -> SqlResult<bool> {
+        Ok(true)
+    }
     /// One row.
     async fn get(&self, table: TableId, key: &Key) -> SqlResult<Option<Row>>;
     /// Takes locks, all or (with [`LockWait::Skip`], answered by `false`) none.
@@ -58,6 +65,8 @@ pub trait RowSource: Send + Sync {
 /// The transaction of a statement as a source.
 pub struct TransactionSource {
     context: StatementContext,
+    /// The complete indexes that tables had at the snapshot, if that is older than the catalog.
+    old_indexes: Mutex<HashMap<TableId, Vec<IndexId>>>,
 }
 
 impl TransactionSource {
@@ -65,6 +74,7 @@ impl TransactionSource {
     pub fn new(context: &StatementContext) -> Self {
         Self {
             context: context.clone(),
+            old_indexes: Mutex::default(),
         }
     }
 }
@@ -101,6 +111,19 @@ impl RowSource for TransactionSource {
         self.context
             .transaction
             .scan_index(table, index, global, range, reverse)
+    }
+
+    async fn has_indexes(&self, table: &Relation, indexes: &[IndexId]) -> SqlResult<bool> {
+        let transaction = &self.context.transaction;
+        if transaction.sees(self.context.catalog.version).await? {
+            return Ok(true);
+        }
+        if !self.old_indexes.lock().contains_key(&table.id) {
+            let complete = registry::complete_indexes(transaction, table.id).await?;
+            self.old_indexes.lock().insert(table.id, complete);
+        }
+        let old = self.old_indexes.lock();
+        Ok(indexes.iter().all(|index| old[&table.id].contains(index)))
     }
 
     async fn get(&self, table: TableId, key: &Key) -> SqlResult<Option<Row>> {

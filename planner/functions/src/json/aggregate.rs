@@ -1,22 +1,31 @@
-//! Aggregates: json_agg, jsonb_agg, json_object_agg, jsonb_object_agg.
+//! Aggregates: json_agg, jsonb_agg, json_object_agg, jsonb_object_agg, and their `_strict` and `_unique` variants.
 
 use storage::{Datum, JsonBuilder};
 
-use super::encode::{is_structured, key_text, quote, write_json, write_jsonb};
+use super::encode::{is_structured, quote, write_json, write_jsonb};
+use super::keys::Keys;
 use super::{built, invalid};
 use crate::define::aggregate;
 use crate::types::SessionFacts;
 use crate::types::oid::*;
 use crate::types::session::FixedSession;
-use crate::{Accumulator, Function};
+use crate::{Accumulator, CallTypes, Function};
 use crate::{SqlResult, Type};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Function] = &[
-    aggregate(3175, "json_agg", &[ANYELEMENT], JSON, |t| Box::new(JsonAgg { types: t.args.to_vec(), out: None })).lenient().stable(),
-    aggregate(3267, "jsonb_agg", &[ANYELEMENT], JSONB, |t| Box::new(JsonbAgg { types: t.args.to_vec(), items: None, object: false })).lenient().stable(),
-    aggregate(3197, "json_object_agg", &[ANY, ANY], JSON, |t| Box::new(JsonObjectAgg { types: t.args.to_vec(), out: None })).lenient().stable(),
-    aggregate(3270, "jsonb_object_agg", &[ANY, ANY], JSONB, |t| Box::new(JsonbAgg { types: t.args.to_vec(), items: None, object: true })).lenient(),
+    aggregate(3175, "json_agg", &[ANYELEMENT], JSON, |t| JsonAgg::start(t, false)).lenient().stable(),
+    aggregate(6276, "json_agg_strict", &[ANYELEMENT], JSON, |t| JsonAgg::start(t, true)).lenient().stable(),
+    aggregate(3267, "jsonb_agg", &[ANYELEMENT], JSONB, |t| JsonbAgg::start(t, false, false)).lenient().stable(),
+    aggregate(6284, "jsonb_agg_strict", &[ANYELEMENT], JSONB, |t| JsonbAgg::start(t, true, false)).lenient().stable(),
+    aggregate(3197, "json_object_agg", &[ANY, ANY], JSON, |t| JsonObjectAgg::start(t, false, false)).lenient().stable(),
+    aggregate(6280, "json_object_agg_strict", &[ANY, ANY], JSON, |t| JsonObjectAgg::start(t, true, false)).lenient().stable(),
+    aggregate(6281, "json_object_agg_unique", &[ANY, ANY], JSON, |t| JsonObjectAgg::start(t, false, true)).lenient().stable(),
+    aggregate(6282, "json_object_agg_unique_strict", &[ANY, ANY], JSON, |t| JsonObjectAgg::start(t, true, true)).lenient().stable(),
+    aggregate(3270, "jsonb_object_agg", &[ANY, ANY], JSONB, |t| JsonbAgg::start(t, false, false)).lenient(),
+    aggregate(6288, "jsonb_object_agg_strict", &[ANY, ANY], JSONB, |t| JsonbAgg::start(t, true, false)).lenient(),
+    aggregate(6289, "jsonb_object_agg_unique", &[ANY, ANY], JSONB, |t| JsonbAgg::start(t, false, true)).lenient(),
+    aggregate(6290, "jsonb_object_agg_unique_strict", &[ANY, ANY], JSONB, |t| JsonbAgg::start(t, true, true)).lenient(),
 ];
 
 fn type_at(types: &[Type], index: usize) -> Type {
@@ -27,6 +36,18 @@ fn type_at(types: &[Type], index: usize) -> Type {
 struct JsonAgg {
     types: Vec<Type>,
     out: Option<String>,
+    skips_nulls: bool,
+}
+
+impl JsonAgg {
+    fn start(types: &CallTypes<'_>, skips_nulls: bool) -> Box<dyn Accumulator> {
+        let types = types.args.to_vec();
+        Box::new(Self {
+            types,
+            out: None,
+            skips_nulls,
+        })
+    }
 }
 
 impl Accumulator for JsonAgg {
@@ -36,9 +57,11 @@ impl Accumulator for JsonAgg {
 
     fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let value = args.first().unwrap_or(&Datum::Null);
-        let first = self.out.is_none();
         let out = self.out.get_or_insert_with(|| String::from("["));
-        if !first {
+        if self.skips_nulls && value.is_null() {
+            return Ok(());
+        }
+        if out != "[" {
             out.push_str(if is_structured(value) { ", \n " } else { ", " });
         }
         write_json(out, value, type_at(&self.types, 0), session, false)
@@ -60,6 +83,21 @@ impl Accumulator for JsonAgg {
 struct JsonObjectAgg {
     types: Vec<Type>,
     out: Option<String>,
+    skips_nulls: bool,
+    keys: Keys,
+    is_plain: bool,
+}
+
+impl JsonObjectAgg {
+    fn start(types: &CallTypes<'_>, skips_nulls: bool, has_unique_keys: bool) -> Box<dyn Accumulator> {
+        Box::new(Self {
+            types: types.args.to_vec(),
+            out: None,
+            skips_nulls,
+            keys: Keys::new(has_unique_keys, false),
+            is_plain: !skips_nulls && !has_unique_keys,
+        })
+    }
 }
 
 impl Accumulator for JsonObjectAgg {
@@ -69,13 +107,16 @@ impl Accumulator for JsonObjectAgg {
 
     fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let [key, value] = args else { return Ok(()) };
-        if key.is_null() {
+        // PostgreSQL 15 has the plain aggregate, and words this differently from 17.
+        if self.is_plain && key.is_null() {
             return Err(invalid("field name must not be null"));
         }
-        let key = key_text(key, type_at(&self.types, 0), session)?;
-        let first = self.out.is_none();
+        let key = self.keys.add(key, type_at(&self.types, 0), session)?;
         let out = self.out.get_or_insert_with(|| String::from("{ "));
-        if !first {
+        if self.skips_nulls && value.is_null() {
+            return Ok(());
+        }
+        if out != "{ " {
             out.push_str(", ");
         }
         quote(out, &key);
@@ -91,7 +132,7 @@ impl Accumulator for JsonObjectAgg {
     }
 
     fn size(&self) -> usize {
-        64 + self.out.as_ref().map_or(0, String::capacity)
+        64 + self.keys.size() + self.out.as_ref().map_or(0, String::capacity)
     }
 }
 
@@ -100,6 +141,20 @@ struct JsonbAgg {
     types: Vec<Type>,
     items: Option<Items>,
     object: bool,
+    skips_nulls: bool,
+    keys: Keys,
+}
+
+impl JsonbAgg {
+    fn start(types: &CallTypes<'_>, skips_nulls: bool, has_unique_keys: bool) -> Box<dyn Accumulator> {
+        Box::new(Self {
+            types: types.args.to_vec(),
+            items: None,
+            object: types.args.len() == 2,
+            skips_nulls,
+            keys: Keys::new(has_unique_keys, true),
+        })
+    }
 }
 
 #[derive(Default)]
@@ -118,10 +173,13 @@ impl Accumulator for JsonbAgg {
     fn add_with(&mut self, session: &dyn SessionFacts, args: &[Datum]) -> SqlResult<()> {
         let Some(value) = args.last() else { return Ok(()) };
         let key = match args.first() {
-            Some(key) if self.object && key.is_null() => return Err(invalid("field name must not be null")),
-            Some(key) if self.object => Some(key_text(key, type_at(&self.types, 0), session)?),
+            Some(key) if self.object => Some(self.keys.add(key, type_at(&self.types, 0), session)?),
             _ => None,
         };
+        if self.skips_nulls && value.is_null() {
+            self.items.get_or_insert_default();
+            return Ok(());
+        }
         let document = if let Datum::Jsonb(document) = value {
             document.clone()
         } else {
@@ -157,6 +215,6 @@ impl Accumulator for JsonbAgg {
     }
 
     fn size(&self) -> usize {
-        64 + self.items.as_ref().map_or(0, |items| items.bytes)
+        64 + self.keys.size() + self.items.as_ref().map_or(0, |items| items.bytes)
     }
 }

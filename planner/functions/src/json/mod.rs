@@ -6,6 +6,8 @@
 //!   construct  to_json, build_object, json_object           populate  JSON back to records
 //!   expand     each, array_elements, object_keys            path      the jsonpath type, its parser and evaluator
 //!   aggregate  json_agg, jsonb_object_agg, …                patch     JSON Patch and Merge Patch
+//!   sql        JSON_VALUE, JSON_TABLE, JSON_OBJECT, …       schema    JSON Schema
+//!   rfc9535    JSONPath
 //! ```
 //! json keeps its text, so its functions work on slices of it: order, duplicates and spacing survive. jsonb functions work on
 //! the binary form of `storage::jsonb` and never build a tree of the document.
@@ -17,10 +19,15 @@ pub(super) mod construct;
 pub(super) mod convert;
 mod encode;
 pub(super) mod expand;
+mod keys;
 pub(super) mod patch;
 pub mod path;
 pub(super) mod populate;
+pub(super) mod rfc9535;
+pub(super) mod schema;
+pub(super) mod sql;
 mod text;
+mod tree;
 
 use std::sync::Arc;
 

@@ -18,6 +18,7 @@ use crate::{SqlError, SqlResult, SqlState, Type};
 pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(3960, "json_populate_record", &[ANYELEMENT, JSON, BOOL], ANYELEMENT, |c, a| populate(c, a, "json_populate_record")).lenient().stable().defaults(&["false"]),
     scalar(3209, "jsonb_populate_record", &[ANYELEMENT, JSONB], ANYELEMENT, |c, a| populate(c, a, "jsonb_populate_record")).lenient().stable(),
+    scalar(6338, "jsonb_populate_record_valid", &[ANYELEMENT, JSONB], BOOL, is_valid).lenient().stable(),
     scalar(3204, "json_to_record", &[JSON], RECORD, to_record).stable(),
     scalar(3490, "jsonb_to_record", &[JSONB], RECORD, to_record).stable(),
     set(3961, "json_populate_recordset", &[ANYELEMENT, JSON, BOOL], ANYELEMENT, |c, a| populate_set(c, a, "json_populate_recordset")).lenient().stable().defaults(&["false"]),
@@ -207,6 +208,38 @@ fn populate(context: &mut CallContext<'_>, args: &[Datum], function: &str) -> Sq
             0,
         ),
         None => Ok(base.clone()),
+    }
+}
+
+/// Whether `jsonb_populate_record` would succeed.
+fn is_valid(context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Datum> {
+    let [_, Datum::Jsonb(_)] = args else {
+        return Ok(Datum::Null);
+    };
+    let result = context.types.args.first().copied().unwrap_or(Type::RECORD);
+    let mut context = CallContext {
+        types: crate::CallTypes {
+            result,
+            ..context.types
+        },
+        session: context.session,
+    };
+    result_columns(&context, args.first(), "jsonb_populate_record")?;
+    match populate(&mut context, args, "jsonb_populate_record") {
+        Err(error) if !super::sql::is_about_the_value(&error) => Err(error),
+        outcome => Ok(Datum::Bool(outcome.is_ok())),
+    }
+}
+
+/// A JSON array or object as a value of an array type or a row type.
+pub(super) fn value_of_type(ty: Type, value: JsonRef<'_>, session: &dyn SessionFacts) -> SqlResult<Datum> {
+    match (value.as_str(), types::is_row(ty.oid)) {
+        (None, _) => field(ty, Source::Binary(value), "", session, 0),
+        (Some(_), true) => Err(invalid("cannot call populate_composite on a scalar")),
+        (Some(_), false) => Err(SqlError::new(
+            SqlState::INVALID_TEXT_REPRESENTATION,
+            "expected JSON array",
+        )),
     }
 }
 
@@ -404,6 +437,9 @@ impl Place<'_> {
 
     fn expected_array(&self, at: &[usize]) -> SqlError {
         let error = SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "expected JSON array");
+        if self.name.is_empty() {
+            return error;
+        }
         if at.is_empty() {
             return error.hint(format!("See the value of key \"{}\".", self.name));
         }

@@ -76,7 +76,8 @@ fn format_type(context: &mut CallContext<'_>, type_oid: Option<Oid>, modifier: O
         let unknown = || crate::lacking::type_name(type_oid).unwrap_or_else(|| "???".to_owned());
         return Some(name.map_or_else(unknown, |name| format!("{name}{brackets}")));
     }
-    let name = types::format_type(Type::with_modifier(type_oid, modifier.unwrap_or(-1)));
+    let ty = Type::with_modifier(type_oid, modifier.unwrap_or(-1));
+    let name = types::vector::qualified_name(ty, context.session).unwrap_or_else(|| types::format_type(ty));
     Some(types::as_session_quotes(context.session, name))
 }
 

@@ -20,13 +20,22 @@ pub enum TableConstraint {
     ForeignKey(ForeignKeyConstraint),
 }
 
+/// A column of a key, or an expression in its place.
+#[derive(Clone, Debug, PartialEq)]
+pub enum KeyPart {
+    /// A column.
+    Column(Ident),
+    /// A call, an expression in parentheses, or `column 'path'` as a call of `jsonb_path_query`.
+    Expression(Box<Expr>),
+}
+
 /// A primary key or a unique constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyConstraint {
     /// The name after CONSTRAINT.
     pub name: Option<Ident>,
-    /// The key's columns.
-    pub columns: Vec<Ident>,
+    /// The key's parts. Those of a primary key are columns.
+    pub columns: Vec<KeyPart>,
     /// INCLUDE
     pub include: Vec<Ident>,
     /// NULLS NOT DISTINCT
@@ -66,8 +75,8 @@ pub struct CheckConstraint {
 pub struct ForeignKeyConstraint {
     /// The name after CONSTRAINT.
     pub name: Option<Ident>,
-    /// The referencing columns.
-    pub columns: Vec<Ident>,
+    /// The referencing columns or paths.
+    pub columns: Vec<KeyPart>,
     /// The referenced table.
     pub table: ObjectName,
     /// The referenced columns; empty for the primary key.
@@ -77,7 +86,7 @@ pub struct ForeignKeyConstraint {
     /// ON DELETE
     pub on_delete: ReferentialAction,
     /// The columns listed after ON DELETE SET NULL or SET DEFAULT.
-    pub set_on_delete: Vec<Ident>,
+    pub set_on_delete: Vec<KeyPart>,
     /// ON UPDATE
     pub on_update: ReferentialAction,
     /// When it is checked.
@@ -189,7 +198,7 @@ impl Reader<'_, '_> {
         } else if self.eat("unique") {
             TableConstraint::Unique(self.key(name, None)?)
         } else if self.eat("foreign key") {
-            let columns = self.parenthesized_list(Self::ident)?;
+            let columns = self.parenthesized_list(Self::key_part)?;
             TableConstraint::ForeignKey(self.references(name, columns)?)
         } else {
             TableConstraint::Check(self.check(name)?)
@@ -204,7 +213,7 @@ impl Reader<'_, '_> {
         } else if self.eat("unique") {
             TableConstraint::Unique(self.key(name, Some(column))?)
         } else if self.is_at("references") {
-            TableConstraint::ForeignKey(self.references(name, vec![column.clone()])?)
+            TableConstraint::ForeignKey(self.references(name, vec![KeyPart::Column(column.clone())])?)
         } else {
             let mut check = self.check(name)?;
             check.no_inherit = self.eat("no inherit");
@@ -217,8 +226,8 @@ impl Reader<'_, '_> {
     fn key(&mut self, name: Option<Ident>, column: Option<&Ident>) -> Parse<KeyConstraint> {
         let nulls_not_distinct = self.nulls_not_distinct();
         let columns = match column {
-            Some(column) => vec![column.clone()],
-            None => self.parenthesized_list(Self::ident)?,
+            Some(column) => vec![KeyPart::Column(column.clone())],
+            None => self.parenthesized_list(Self::key_part)?,
         };
         let include = self.list_clause("include", Self::ident)?;
         let parameters = self.list_clause("with", Self::parameter)?;
@@ -231,6 +240,18 @@ impl Reader<'_, '_> {
             parameters,
             deferral: Deferral::Never,
         })
+    }
+
+    fn key_part(&mut self) -> Parse<KeyPart> {
+        let expr = match (self.peek(0), self.peek(1)) {
+            (Token::Word(_), Token::Comma | Token::RParen) => return Ok(KeyPart::Column(self.ident()?)),
+            (Token::Word(_), Token::SingleQuotedString(_)) => {
+                let operands = vec![Expr::Identifier(self.ident()?), self.expr()?];
+                crate::forms::call_of(Ident::new("jsonb_path_query"), operands)
+            }
+            _ => self.expr()?,
+        };
+        Ok(KeyPart::Expression(Box::new(expr)))
     }
 
     /// `[NULLS [NOT] DISTINCT]`
@@ -247,7 +268,7 @@ impl Reader<'_, '_> {
         })
     }
 
-    fn references(&mut self, name: Option<Ident>, columns: Vec<Ident>) -> Parse<ForeignKeyConstraint> {
+    fn references(&mut self, name: Option<Ident>, columns: Vec<KeyPart>) -> Parse<ForeignKeyConstraint> {
         self.expect("references")?;
         let table = self.name()?;
         let referenced = self.optional_list(Self::ident)?;
@@ -288,7 +309,7 @@ impl Reader<'_, '_> {
     }
 
     /// An action, and the columns that it lists.
-    fn referential_action(&mut self) -> Parse<(ReferentialAction, Vec<Ident>)> {
+    fn referential_action(&mut self) -> Parse<(ReferentialAction, Vec<KeyPart>)> {
         let action = self.expect_one(&[
             ("no action", ReferentialAction::NoAction),
             ("restrict", ReferentialAction::Restrict),
@@ -298,7 +319,7 @@ impl Reader<'_, '_> {
         ])?;
         match action {
             ReferentialAction::SetNull | ReferentialAction::SetDefault => {
-                Ok((action, self.optional_list(Self::ident)?))
+                Ok((action, self.optional_list(Self::key_part)?))
             }
             ReferentialAction::NoAction | ReferentialAction::Restrict | ReferentialAction::Cascade => {
                 Ok((action, Vec::new()))

@@ -162,6 +162,7 @@ impl Reader<'_, '_> {
             ("schema", DropClass::Schema),
             ("type", DropClass::Type),
             ("domain", DropClass::Domain),
+            ("extension", DropClass::Extension),
         ];
         Ok(if let Some(class) = self.choose(&classes) {
             Ddl::Drop(self.drop_objects(class)?)

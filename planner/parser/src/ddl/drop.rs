@@ -28,6 +28,7 @@ pub enum DropClass {
     Schema,
     Type,
     Domain,
+    Extension,
 }
 
 impl DropClass {
@@ -40,6 +41,7 @@ impl DropClass {
             DropClass::Schema => "DROP SCHEMA",
             DropClass::Type => "DROP TYPE",
             DropClass::Domain => "DROP DOMAIN",
+            DropClass::Extension => "DROP EXTENSION",
         }
     }
 }

@@ -44,7 +44,8 @@ pub use alter_table::{AlterTable, AlterTableAction, ColumnChange, HierarchyChang
 pub use column::{ColumnDef, ColumnOption, Generated};
 pub use comment::{Comment, CommentTarget};
 pub use constraint::{
-    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, KeyUsingIndex, ReferentialAction, TableConstraint,
+    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, KeyPart, KeyUsingIndex, ReferentialAction,
+    TableConstraint,
 };
 pub use database::{AlterDatabase, CreateDatabase, DatabaseChange, DatabaseOption, DropDatabase};
 pub(crate) use dispatch::parse;

@@ -41,6 +41,10 @@ pub struct CreateExtension {
     pub name: Ident,
     /// IF NOT EXISTS
     pub if_not_exists: bool,
+    /// SCHEMA
+    pub schema: Option<Ident>,
+    /// VERSION
+    pub version: Option<String>,
 }
 
 impl Reader<'_, '_> {
@@ -73,14 +77,22 @@ impl Reader<'_, '_> {
         let if_not_exists = self.eat("if not exists");
         let name = self.ident()?;
         self.skip("with");
-        // The options say how to install it, which never happens: an extension is either built in or refused.
+        let (mut schema, mut version) = (None, None);
         while !self.is_at_end() {
-            if self.eat("schema") || self.eat("version") {
-                self.option_value()?;
+            if self.eat("schema") {
+                schema = Some(self.ident()?);
+            } else if self.eat("version") {
+                version = Some(self.option_value()?);
             } else {
+                // No extension needs another.
                 self.expect("cascade")?;
             }
         }
-        Ok(CreateExtension { name, if_not_exists })
+        Ok(CreateExtension {
+            name,
+            if_not_exists,
+            schema,
+            version,
+        })
     }
 }

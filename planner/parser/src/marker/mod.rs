@@ -9,6 +9,7 @@
 //! | `a <-> ANY (b)`, `a NOT LIKE ALL (b)` | call `Quantified(a, b)` |
 //! | `a BETWEEN SYMMETRIC b AND c` | call `BetweenSymmetric(a, b, c)` |
 //! | `f(VARIADIC a)` | argument `Variadic(a)` |
+//! | `JSON_VALUE(a, b RETURNING int)` | call `Json(a, b, CAST(NULL AS int))` |
 //! | `(row).*` | field `Star` |
 //! | `SELECT` without columns or FROM | entry `NoColumns` |
 //! | `GROUP BY DISTINCT a` | `GROUP BY DistinctSets, a` |
@@ -64,6 +65,8 @@ pub enum Marker {
     },
     /// VARIADIC before an argument.
     Variadic,
+    /// An SQL/JSON construct, by its skeleton (see [`crate::sql_json`]).
+    Json(String),
     /// The star in `(row).*`.
     Star,
     /// The empty select list of a query without FROM.

@@ -9,6 +9,7 @@ use sqlparser::tokenizer::Token;
 
 use super::{Exclusion, LockStrength, Marker};
 use crate::lexer::{self, Lexeme};
+use crate::sql_json::{Hole, words_of};
 use crate::types::quote_ident;
 
 /// Prints a tree, or a stored text, as SQL without markers.
@@ -96,6 +97,7 @@ impl Editor<'_> {
                 self.call(at, &["", &format!("{not} BETWEEN SYMMETRIC "), " AND ", ""])?;
             }
             Marker::Variadic => self.call(at, &["VARIADIC ", ""])?,
+            Marker::Json(skeleton) => self.json(at, &skeleton)?,
             Marker::Star => self.replace(at, "*"),
             Marker::Only => self.replace_all(at, at + 1, "ONLY "),
             // Only the catalog knows its schema.
@@ -161,6 +163,52 @@ impl Editor<'_> {
             self.edits.push((self.lexemes[end].start..next, (*words).to_owned()));
         }
         Some(())
+    }
+
+    /// Puts the words of a skeleton around the operands of an SQL/JSON construct, and its types among them.
+    fn json(&mut self, at: usize, skeleton: &str) -> Option<()> {
+        let close = self.item_ends(at + 1)?.pop()?;
+        let mut ends = self.item_ends(at + 1).filter(|_| close > at + 2).unwrap_or_default();
+        let order = self.order_by(at + 2..close);
+        if let Some(order) = order {
+            ends.retain(|end| *end < order);
+            ends.push(order);
+        }
+        let starts = std::iter::once(at + 1).chain(ends.clone());
+        let mut items: Vec<Range<usize>> = starts.zip(ends).map(|(before, end)| before + 1..end).collect();
+        let (_, holes) = words_of(skeleton, &vec![String::new(); items.len()])?;
+        let value_count = holes.iter().filter(|hole| **hole != Hole::Order).count();
+        // `CAST ( NULL AS type )`
+        let type_of = |cast: &Range<usize>| {
+            let bytes = self.lexemes.get(cast.start + 4)?.start..self.lexemes[cast.end - 1].start;
+            self.text.get(bytes).map(str::to_owned)
+        };
+        let types: Vec<String> = items.get(value_count..)?.iter().map(type_of).collect::<Option<_>>()?;
+        let (words, _) = words_of(skeleton, &types)?;
+        items.truncate(value_count);
+        items.extend(order.map(|order| order..close));
+        let mut from = self.lexemes[at].start;
+        for ((item, hole), words) in items.iter().zip(&holes).zip(&words) {
+            let parentheses = usize::from(*hole == Hole::Query);
+            self.edits
+                .push((from..self.lexemes[item.start + parentheses].start, words.clone()));
+            from = self.lexemes[item.end - 1 - parentheses].end;
+        }
+        self.edits.push((from..self.lexemes[close].end, words.last()?.clone()));
+        Some(())
+    }
+
+    /// The token that begins an ORDER BY among these, outside brackets.
+    fn order_by(&self, mut tokens: Range<usize>) -> Option<usize> {
+        let mut depth = 0isize;
+        tokens.find(|at| {
+            match self.lexemes[*at].token.token {
+                Token::LParen => depth += 1,
+                Token::RParen => depth -= 1,
+                _ => {}
+            }
+            depth == 0 && self.lexemes[*at].word() == Some("order") && self.lexemes[at + 1].word() == Some("by")
+        })
     }
 
     fn exclude(&mut self, at: usize, rows: Exclusion, base: Option<&str>) -> Option<()> {

@@ -54,6 +54,7 @@ const EXCLUSIONS: &[(&str, Exclusion)] = &[
 pub(super) fn text(marker: &Marker) -> String {
     let label = match marker {
         Marker::Prefix(operator) => format!("prefix {operator}"),
+        Marker::Json(skeleton) => format!("sql/json {skeleton}"),
         Marker::Routine(id) => format!("function {id}"),
         Marker::Quantified { operator, is_all } => format!("{} {operator}", if *is_all { "all" } else { "any" }),
         Marker::Exclude { rows, base } => {
@@ -75,6 +76,7 @@ fn from_name(name: &str) -> Option<Marker> {
     let label = name.strip_prefix(LEAD)?;
     match label.split_once(' ') {
         Some(("prefix", operator)) => Some(Marker::Prefix(operator.to_owned())),
+        Some(("sql/json", skeleton)) => Some(Marker::Json(skeleton.to_owned())),
         Some(("function", id)) => id.parse().ok().map(Marker::Routine),
         Some((word @ ("any" | "all"), operator)) => Some(Marker::Quantified {
             operator: operator.to_owned(),
@@ -130,6 +132,7 @@ fn can_stand(marker: &Marker, before: &[Lexeme], next: Option<&Lexeme>) -> bool 
         | Marker::Quantified { .. }
         | Marker::BetweenSymmetric { .. }
         | Marker::Variadic
+        | Marker::Json(_)
         | Marker::RowsFrom
         | Marker::NoAlias
         | Marker::SearchDepth

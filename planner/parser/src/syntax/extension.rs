@@ -8,7 +8,7 @@ use sqlparser::tokenizer::Token;
 use crate::lexer::Lexeme;
 
 /// Each tells whether its clause begins at the first of some tokens.
-const EXTENSIONS: &[fn(&[Lexeme]) -> bool] = &[json_table, foreign_key_on_expression, locked_path];
+const EXTENSIONS: &[fn(&[Lexeme]) -> bool] = &[key_on_expression, locked_path];
 
 /// Whether the tokens of one statement use Cambium's own syntax.
 pub(super) fn is_used_by(statement: &[Lexeme]) -> bool {
@@ -17,22 +17,25 @@ pub(super) fn is_used_by(statement: &[Lexeme]) -> bool {
     (0..statement.len()).any(begins_at) && is_balanced(statement)
 }
 
-/// The columns of `JSON_TABLE (document, 'path' COLUMNS (…))`, from the path on.
-fn json_table(tokens: &[Lexeme]) -> bool {
-    matches!(tokens, [comma, path, columns, open, ..]
-        if comma.token.token == Token::Comma
-            && matches!(path.token.token, Token::SingleQuotedString(_))
-            && columns.word() == Some("columns")
-            && open.token.token == Token::LParen)
-}
-
-/// `FOREIGN KEY ((doc->>'customer'))`
-fn foreign_key_on_expression(tokens: &[Lexeme]) -> bool {
-    matches!(tokens, [foreign, key, list, expression, ..]
-        if foreign.word() == Some("foreign")
-            && key.word() == Some("key")
-            && list.token.token == Token::LParen
-            && expression.token.token == Token::LParen)
+/// `UNIQUE ((doc->>'email'))`, `FOREIGN KEY (tenant, doc '$.items[*].sku')`
+fn key_on_expression(tokens: &[Lexeme]) -> bool {
+    let word = |at: usize| tokens.get(at).and_then(Lexeme::word);
+    let open = match word(0) {
+        Some("foreign") if word(1) == Some("key") => 2,
+        Some("unique") => {
+            1 + (1..4)
+                .take_while(|at| matches!(word(*at), Some("nulls" | "not" | "distinct")))
+                .count()
+        }
+        _ => return false,
+    };
+    let mut list = tokens.iter().skip(open).map(|lexeme| &lexeme.token.token);
+    list.next() == Some(&Token::LParen)
+        && word(open + 1) != Some("select")
+        && matches!(
+            list.find(|token| !matches!(token, Token::Word(_) | Token::Comma | Token::Period)),
+            Some(Token::LParen | Token::SingleQuotedString(_))
+        )
 }
 
 /// `FOR UPDATE OF t PATH (doc->'a')`, from the strength's last word on.

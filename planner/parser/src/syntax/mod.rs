@@ -18,7 +18,8 @@
 //! ```
 //!
 //! Every word that is no keyword of version 15 is quoted. Later keywords thereby remain names, and the clauses that need them
-//! remain syntax errors. `later` finds later clauses that are made of old keywords. Lexical rules are our lexer's alone.
+//! remain syntax errors; SQL/JSON is the exception. `later` finds later clauses that are made of old keywords. Lexical
+//! rules are our lexer's alone.
 //!
 //! A statement that uses Cambium's own syntax (`extension`) is left out of the check.
 

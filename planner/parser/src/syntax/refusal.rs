@@ -23,6 +23,8 @@ const CODES: &[(&str, SqlState)] = &[
     ("column number must be in range", SqlState::INVALID_PARAMETER_VALUE),
     ("precision for type float", SqlState::INVALID_PARAMETER_VALUE),
     ("unrecognized partitioning strategy", SqlState::INVALID_PARAMETER_VALUE),
+    ("unrecognized JSON encoding", SqlState::INVALID_PARAMETER_VALUE),
+    ("only string constants are supported", SqlState::FEATURE_NOT_SUPPORTED),
     ("provided more than once", SqlState::DUPLICATE_OBJECT),
     ("frame start", SqlState::WINDOWING_ERROR),
     ("frame end", SqlState::WINDOWING_ERROR),

@@ -100,7 +100,7 @@ fn errors_of_grammar_rules_have_their_sqlstate() {
 
 #[test]
 fn own_syntax_skips_the_check_of_its_statement_only() {
-    let own = "SELECT * FROM json_table('[1]', '$[*]' COLUMNS (a int PATH '$')) t";
+    let own = "SELECT * FROM t FOR UPDATE OF t PATH (doc->'a')";
     let parsed = parse_input(&format!("SELECT 1; {own}; SELECT 2")).unwrap();
     assert_eq!(&*parsed[1].text, own);
     assert_eq!(rest(&format!("{own}; SELECT a b c")).as_deref(), Some("c"));

@@ -16,6 +16,7 @@ pub(super) struct Transcript {
 impl Transcript {
     /// Writes tokens of `source`, the first of which has the index `first`.
     pub(super) fn append(&mut self, source: &str, lexemes: &[Lexeme], first: usize) {
+        let is_of_json = crate::sql_json::keywords(lexemes);
         for (index, lexeme) in (first..).zip(lexemes) {
             self.starts.push((self.text.len(), index));
             match &lexeme.token.token {
@@ -23,6 +24,7 @@ impl Transcript {
                 Token::Word(word) if word.quote_style.is_none() && keywords::find(&word.value).is_some() => {
                     self.text.push_str(&word.value);
                 }
+                Token::Word(word) if is_of_json.get(index - first) == Some(&true) => self.text.push_str(&word.value),
                 Token::Word(word) => self.push_quoted(&word.value),
                 // No rule looks into these.
                 Token::SingleQuotedString(_) | Token::DollarQuotedString(_) => self.text.push_str("''"),

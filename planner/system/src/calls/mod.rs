@@ -82,7 +82,7 @@ impl Calls<'_> {
             "pg_get_replica_identity_index" => Ok(self.primary_index(args)),
             "pg_index_has_property" => Ok(self
                 .index_at(args)
-                .map_or(Datum::Null, |_| properties::of_index(&last_text(args)))),
+                .map_or(Datum::Null, |(_, index)| properties::of_index(index, &last_text(args)))),
             "pg_indexam_has_property" => Ok(properties::of_method(number(args, 0), &last_text(args))),
             "pg_index_column_has_property" => Ok(match (self.index_at(args), number(args, 1)) {
                 (Some((_, index)), Some(column)) => properties::of_column(index, column as usize, &last_text(args)),

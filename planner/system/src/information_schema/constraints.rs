@@ -88,6 +88,7 @@ pub(super) fn key_column_usage(rows: &mut Builder, context: &SystemContext<'_>) 
     for (table, constraint) in all(context, ON_COLUMNS) {
         let in_parent = match &constraint.kind {
             ConstraintKind::Check { .. } => continue,
+            kind if crate::constraints::is_on_expression(table, kind) => continue,
             ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => Vec::new(),
             ConstraintKind::Foreign { table, referenced, .. } => {
                 let keys = supporting_index(context.catalog, *table, referenced)

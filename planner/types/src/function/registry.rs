@@ -23,6 +23,8 @@ pub struct Builtins {
     pub unlisted_casts: &'static [Cast],
     /// Parses an SQL/JSON path and prints it in its normal form.
     pub canonical_jsonpath: fn(&str) -> SqlResult<String>,
+    /// The functions behind the SQL/JSON constructs.
+    pub sql_json: &'static crate::sql_json::Functions,
 }
 
 struct Registry {
@@ -57,6 +59,11 @@ fn registry() -> &'static Registry {
 /// 42601, 22P02 or 2201B for text that is not a path.
 pub fn canonical_jsonpath(text: &str) -> SqlResult<String> {
     (registry().builtins.canonical_jsonpath)(text)
+}
+
+/// The functions behind the SQL/JSON constructs.
+pub fn sql_json() -> &'static crate::sql_json::Functions {
+    registry().builtins.sql_json
 }
 
 impl Registry {

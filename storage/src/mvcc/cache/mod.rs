@@ -22,9 +22,11 @@ mod segments;
 #[cfg(test)]
 mod tests;
 mod walk;
+mod watch;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -33,6 +35,7 @@ pub use columns::Column;
 pub use segments::{Segment, Stretch};
 pub(super) use walk::Trail;
 pub use walk::Walked;
+pub use watch::Watch;
 
 use super::{TIMESTAMP_SIZE, id_of, is_removal};
 use crate::key::SPACE_ROW;
@@ -58,6 +61,7 @@ struct Ranges {
     segments: Segments,
     /// The keys of the last writes, oldest first.
     recent: VecDeque<Bytes>,
+    watches: Vec<Weak<Watch>>,
 }
 
 /// The moment at which a reader began (RC2).
@@ -99,6 +103,15 @@ impl ReadCache {
         }
         let mut ranges = self.ranges.lock();
         self.write_count.fetch_add(writes.len() as u64, Ordering::AcqRel);
+        ranges.watches.retain(|watch| watch.strong_count() > 0);
+        for watch in ranges.watches.iter().filter_map(Weak::upgrade) {
+            let is_watched =
+                |write: &&Written| write.key.first() == Some(&SPACE_ROW) && id_of(&write.key) == Some(watch.table);
+            writes
+                .iter()
+                .filter(is_watched)
+                .for_each(|write| watch.note(&write.key, write.timestamp));
+        }
         for write in writes {
             if !is_removal(&write.version) {
                 ranges.gaps.split_at(&write.key);
@@ -118,6 +131,7 @@ impl ReadCache {
 
     /// Reports that tables or indexes were emptied or altered.
     pub fn note_changed(&self, ids: &[u32]) {
+        self.miss(|table| ids.contains(&table));
         self.forget_ranges(|key| id_of(key).is_none_or(|id| ids.contains(&id)));
     }
 
@@ -130,7 +144,23 @@ impl ReadCache {
     /// Reports that the replica has another family.
     pub fn note_replaced(&self) {
         self.rows.forget();
+        self.miss(|_| true);
         self.forget_ranges(|_| true);
+    }
+
+    /// Reports the writes to a table for as long as the result lives.
+    pub fn watch(&self, table: u32) -> Arc<Watch> {
+        let watch = Arc::new(Watch::new(table));
+        self.ranges.lock().watches.push(Arc::downgrade(&watch));
+        watch
+    }
+
+    fn miss(&self, is_changed: impl Fn(u32) -> bool) {
+        let ranges = self.ranges.lock();
+        let watches = ranges.watches.iter().filter_map(Weak::upgrade);
+        watches
+            .filter(|watch| is_changed(watch.table))
+            .for_each(|watch| watch.miss());
     }
 
     fn forget_ranges(&self, is_forgotten: impl Fn(&[u8]) -> bool) {

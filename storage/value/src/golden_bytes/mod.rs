@@ -86,7 +86,8 @@ fn operations() -> impl Iterator<Item = (String, PathOp)> {
             Action::Remove => Action::Insert(json("\"x\"")),
             Action::Insert(_) => Action::Add(numeric("-2.50")),
             Action::Add(_) => Action::Backfill(Datum::text("default")),
-            Action::Backfill(_) => return None,
+            Action::Backfill(_) => Action::Append(json("[1, \"x\"]")),
+            Action::Append(_) => return None,
         })
     });
     actions.map(|action| {
@@ -94,7 +95,9 @@ fn operations() -> impl Iterator<Item = (String, PathOp)> {
         let (suffix, path) = match action {
             Action::SetColumn(_) | Action::Backfill(_) => ("", Path::column(2)),
             Action::Set { create_parents, .. } if create_parents => (" creating parents", inside),
-            Action::Set { .. } | Action::Remove | Action::Insert(_) | Action::Add(_) => ("", inside),
+            Action::Set { .. } | Action::Remove | Action::Insert(_) | Action::Add(_) | Action::Append(_) => {
+                ("", inside)
+            }
         };
         (variant_of(&action) + suffix, PathOp { path, action })
     })

@@ -49,6 +49,14 @@ impl<'a> Node<'a> {
         }
     }
 
+    fn is_array(&self) -> bool {
+        match self {
+            Node::Stored(value) => value.is_array(),
+            Node::Array(_) => true,
+            Node::Owned(_) | Node::Object(_) => false,
+        }
+    }
+
     /// The child a step leads to.
     fn child(&mut self, step: &Step) -> Option<&mut Node<'a>> {
         self.open();
@@ -87,6 +95,10 @@ impl<'a> Node<'a> {
     /// Writes what is wanted; what lies beside it is left out of objects and null in arrays.
     fn write_part(&self, part: &Part, builder: &mut JsonBuilder) {
         match self {
+            _ if self.is_array() && part.empties(&[]) => {
+                builder.begin_array();
+                builder.end();
+            }
             _ if part.is_whole => self.write(builder),
             Node::Stored(value) if value.is_object() => {
                 builder.begin_object();
@@ -218,6 +230,18 @@ impl<'a> Overlay<'a> {
         {
             elements.insert(at as usize, Node::Stored(value));
             self.note(value.as_bytes().len());
+        }
+    }
+
+    /// Adds the elements of an array to the end of the array at a path, if there is one.
+    pub fn append(&mut self, steps: &[Step], more: JsonRef<'a>) {
+        let Some(node) = self.node(steps).filter(|node| node.is_array()) else {
+            return;
+        };
+        node.open();
+        if let Node::Array(elements) = node {
+            elements.extend(more.elements().map(Node::Stored));
+            self.note(more.as_bytes().len());
         }
     }
 

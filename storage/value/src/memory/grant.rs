@@ -18,7 +18,7 @@ const STEP_BYTES: usize = 128 << 10;
 /// What a holder that can spill always gets: with less it would write more than it works.
 const SPILLING_BYTES_MIN: usize = 1 << 20;
 
-static GRANTED: [AtomicUsize; 3] = [const { AtomicUsize::new(0) }; 3];
+static GRANTED: [AtomicUsize; 4] = [const { AtomicUsize::new(0) }; 4];
 /// Grants of holders that can spill.
 static SPILLING_COUNT: AtomicUsize = AtomicUsize::new(0);
 
@@ -31,6 +31,8 @@ pub enum Purpose {
     Writes,
     /// Lock tables.
     Locks,
+    /// Indexes that are kept in memory.
+    Indexes,
 }
 
 /// Bytes that are granted for a purpose.

@@ -43,6 +43,9 @@ pub fn take_parts<'a>(
             flush(slot, &std::mem::take(&mut pending))?;
         }
         if let Datum::Jsonb(document) = &*slot {
+            pending.retain(|operation| {
+                !matches!(operation.action, Action::Append(_)) || !part.empties(&operation.path.steps)
+            });
             let taken = lay_over(document, &pending)?.finish_part(part)?;
             *slot = Datum::Jsonb(taken);
         }
@@ -69,7 +72,7 @@ fn gather<'a>(
             }
             continue;
         }
-        if steps.is_empty() && !matches!(operation.action, Action::Insert(_)) {
+        if steps.is_empty() && !matches!(operation.action, Action::Insert(_) | Action::Append(_)) {
             let pending = inside
                 .iter()
                 .position(|(other, _)| other == column)
@@ -97,7 +100,7 @@ fn replace_column(slot: &mut Datum, action: &Action) {
         Action::Set { value, .. } => *slot = Datum::Jsonb(value.clone()),
         Action::Remove => *slot = Datum::Null,
         // There is no array to insert into; additions and backfills are the caller's.
-        Action::Insert(_) | Action::Add(_) | Action::Backfill(_) => {}
+        Action::Insert(_) | Action::Append(_) | Action::Add(_) | Action::Backfill(_) => {}
     }
 }
 
@@ -154,6 +157,7 @@ fn lay_over<'a>(document: &'a Jsonb, operations: &[&'a PathOp]) -> StorageResult
             Action::Set { value, create_parents } => overlay.set(steps, value.view(), *create_parents),
             Action::Remove => overlay.remove(steps),
             Action::Insert(value) => overlay.insert(steps, value.view()),
+            Action::Append(elements) => overlay.append(steps, elements.view()),
             Action::Add(by) => overlay.add(steps, by)?,
             // It has no steps by construction; with steps it names no place.
             Action::SetColumn(_) | Action::Backfill(_) => {}

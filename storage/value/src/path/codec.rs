@@ -17,6 +17,7 @@ const ACTION_REMOVE: u8 = 4;
 const ACTION_INSERT: u8 = 5;
 const ACTION_ADD: u8 = 6;
 const ACTION_BACKFILL: u8 = 7;
+const ACTION_APPEND: u8 = 8;
 
 /// Appends operations.
 pub fn encode_operations(out: &mut Vec<u8>, operations: &[PathOp]) {
@@ -50,6 +51,10 @@ pub fn encode_operations(out: &mut Vec<u8>, operations: &[PathOp]) {
             Action::Backfill(value) => {
                 encode_datum(&mut argument, value);
                 ACTION_BACKFILL
+            }
+            Action::Append(elements) => {
+                encode_datum(&mut argument, &Datum::Jsonb(elements.clone()));
+                ACTION_APPEND
             }
         };
         out.push(action);
@@ -118,6 +123,7 @@ fn read_action(action: u8, argument: &Bytes) -> StorageResult<Option<Action>> {
         (ACTION_INSERT, Datum::Jsonb(value)) => Some(Action::Insert(value)),
         (ACTION_ADD, Datum::Numeric(by)) => Some(Action::Add(by)),
         (ACTION_BACKFILL, value) => Some(Action::Backfill(value)),
+        (ACTION_APPEND, Datum::Jsonb(elements)) => Some(Action::Append(elements)),
         _ => None,
     })
 }

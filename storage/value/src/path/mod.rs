@@ -87,6 +87,8 @@ pub enum Action {
     /// It changes nothing a reader sees, so it needs no lock and conflicts with nothing. A writer puts one first for every such
     /// column up to the last it changes: its other operations then never extend the row with NULL in place of a default.
     Backfill(Datum),
+    /// Adds the elements of this array to the end of the array at the path; a no-op on any other value. Since format 11.
+    Append(Jsonb),
 }
 
 impl Step {
@@ -201,9 +203,12 @@ impl PathOp {
             Action::Set {
                 create_parents: true, ..
             } => Path::column(self.path.column),
-            Action::Remove | Action::SetColumn(_) | Action::Set { .. } | Action::Add(_) | Action::Backfill(_) => {
-                self.path.clone()
-            }
+            Action::Remove
+            | Action::SetColumn(_)
+            | Action::Set { .. }
+            | Action::Add(_)
+            | Action::Backfill(_)
+            | Action::Append(_) => self.path.clone(),
         }
     }
 

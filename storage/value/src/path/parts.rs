@@ -12,10 +12,16 @@
 //!  R1  A value at a wanted path is whole, and it is missing exactly if it is missing in the document.
 //!  R2  What a written path *resolves* to is the same: where it would resolve to an array (a position that is not there, or
 //!      one that shifts others), the array is whole, because all of it will be written.
+//!
+//! The exception to both is an array that is only appended to, which is [read as empty](Parts::skip_elements).
 
 use super::{Path, Step};
 use crate::jsonb::compare_keys;
 use crate::{Row, StorageResult};
+
+/// The child that marks an array whose elements are not wanted. No document has this key, so a node that does not know the mark
+/// gives the whole array.
+const NO_ELEMENTS: &str = "\0end";
 
 /// Parts of a row. Columns that are not documents are always read; a document without a wanted path keeps its type alone.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
@@ -50,6 +56,21 @@ impl Parts {
             self.part(parents, path.column).is_whole_array = true;
         }
         self.add(path);
+    }
+
+    /// Lets an array at a path that was added be read as empty. The path has no array position, and nothing is added afterwards.
+    pub fn skip_elements(&mut self, path: &Path) {
+        let mut part = self.part(&[], path.column);
+        for step in &path.steps {
+            match part.find(&step.to_string()) {
+                Ok(found) => part = &mut part.children[found].1,
+                // It lies in a value that is wanted whole.
+                Err(_) => return,
+            }
+        }
+        if let Err(at) = part.find(NO_ELEMENTS) {
+            part.children.insert(at, (NO_ELEMENTS.into(), Part::default()));
+        }
     }
 
     /// Takes the parts of a row, as a read of a large one does.
@@ -110,6 +131,18 @@ impl Part {
     fn find(&self, name: &str) -> Result<usize, usize> {
         self.children
             .binary_search_by(|(known, _)| compare_keys(known.as_bytes(), name.as_bytes()))
+    }
+
+    /// Whether an array at these steps is read as empty.
+    pub(crate) fn empties(&self, steps: &[Step]) -> bool {
+        let below = |part: &'_ Part, step: &Step| match step {
+            Step::Member(name) => part.find(name).ok(),
+            Step::Element(_) => None,
+        };
+        let part = steps
+            .iter()
+            .try_fold(self, |part, step| Some(&part.children[below(part, step)?].1));
+        part.is_some_and(|part| part.find(NO_ELEMENTS).is_ok())
     }
 
     /// What is wanted of an element.

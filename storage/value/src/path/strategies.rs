@@ -47,6 +47,7 @@ pub(crate) fn operation() -> impl Strategy<Value = PathOp> {
             .prop_map(|(value, create_parents)| Action::Set { value, create_parents }),
         Just(Action::Remove),
         document().prop_map(Action::Insert),
+        document().prop_map(Action::Append),
         (-5..5_i64).prop_map(|n| Action::Add(Numeric::from(n))),
     ];
     (steps(), action).prop_map(|(mut path, action)| {

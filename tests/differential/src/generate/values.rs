@@ -101,7 +101,7 @@ const INTERVAL: Pool = pool("interval", &[0, 1186], |g| {
 });
 /// The number in `interval '3' day`.
 const COUNT: Pool = pool("count", &[0], |g| quoted(g, &["0", "1", "2", "30", "90"]));
-const ARRAY: Pool = pool("array", &[0, 1007], |g| {
+pub const ARRAY: Pool = pool("array", &[0, 1007], |g| {
     quoted(g, &["{}", "{1}", "{1,2}", "{2,1,2}", "{3,NULL}", "{5,7}"])
 });
 pub const KEY: Pool = pool("key", STRINGS, |g| quoted(g, &["n", "n", "m", "s", "o", "l", "7", "x"]));

@@ -3,6 +3,8 @@
 mod catalogs;
 mod composite_keys;
 mod index_only;
+mod inverted;
+mod joins;
 mod json_paths;
 mod random;
 mod rows_read;

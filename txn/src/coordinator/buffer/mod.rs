@@ -115,7 +115,7 @@ impl Stored {
 /// Bytes an operation takes, roughly.
 pub(super) fn operation_size(operation: &PathOp) -> usize {
     let argument = match &operation.action {
-        Action::Set { value, .. } | Action::Insert(value) => value.as_bytes().len(),
+        Action::Set { value, .. } | Action::Insert(value) | Action::Append(value) => value.as_bytes().len(),
         Action::SetColumn(value) | Action::Backfill(value) => match value {
             Datum::Jsonb(value) => value.as_bytes().len(),
             Datum::Text(text) | Datum::Json(text) => text.len(),

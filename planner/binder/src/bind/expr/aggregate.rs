@@ -19,7 +19,7 @@ use crate::{SqlError, SqlResult, SqlState, Type};
 
 impl Binder<'_> {
     /// An aggregate call without OVER.
-    pub(super) fn bind_aggregate(
+    pub(in crate::bind) fn bind_aggregate(
         &mut self,
         name: &str,
         function: &sql::Function,
@@ -83,6 +83,7 @@ impl Binder<'_> {
             }
         }
         let mut call = self.bind_call_args(function)?;
+        let name = &self.json_aggregate_name(name, function, &mut call)?;
         if call.args.is_empty() && !star && function.within_group.is_empty() {
             require_star(name, position)?;
         }
@@ -350,7 +351,8 @@ impl Binder<'_> {
         if list.args.is_empty() {
             require_star(name, position)?;
         }
-        let call: CallArgs = self.bind_call_args(function)?;
+        let mut call: CallArgs = self.bind_call_args(function)?;
+        let name = &self.json_aggregate_name(name, function, &mut call)?;
         let choice = self.resolve_function(name, call, position, |candidate| usable(candidate.kind))?;
         let FunctionChoice::Function {
             function: chosen,

@@ -20,6 +20,9 @@ pub(in crate::bind) struct CallName {
 
 impl Binder<'_> {
     pub(in crate::bind) fn bind_function(&mut self, function: &sql::Function) -> SqlResult<Expr> {
+        if let Some(written) = self.json_construct(function)? {
+            return self.bind_json(written);
+        }
         if let Some(marker) = Marker::of_name(&function.name) {
             return self.bind_marker(marker, function);
         }
@@ -164,6 +167,7 @@ impl Binder<'_> {
     /// A call resolved over the catalog.
     fn bind_named_call(&mut self, name: &str, function: &sql::Function, position: Option<u32>) -> SqlResult<Expr> {
         let kinds = match call_schema(function).as_deref() {
+            None if self.is_hidden_by_user(name) => &[],
             None | Some(PG_CATALOG) => functions::by_name(name),
             Some(_) => &[],
         };
@@ -386,7 +390,7 @@ fn call_schema(function: &sql::Function) -> Option<String> {
 }
 
 /// The arguments of a call that takes plain expressions only.
-pub(in crate::bind) fn plain_args(function: &sql::Function) -> SqlResult<Vec<&sql::Expr>> {
+pub(crate) fn plain_args(function: &sql::Function) -> SqlResult<Vec<&sql::Expr>> {
     let FunctionArguments::List(list) = &function.args else {
         return Ok(vec![]);
     };

@@ -3,7 +3,7 @@
 use sqlparser::ast as sql;
 use sqlparser::ast::BinaryOperator;
 
-use super::operator::{operator_name, spellings};
+use super::operator::spellings;
 use crate::bind::Binder;
 use crate::bound::{Expr, ExprKind};
 use crate::types::{self, oid};
@@ -224,7 +224,7 @@ impl Binder<'_> {
         right: &sql::Expr,
         all: bool,
     ) -> SqlResult<Expr> {
-        let name = operator_name(op)?;
+        let name = self.operator_name(op)?;
         self.bind_quantified_named(left, &name, right, all)
     }
 

@@ -110,19 +110,37 @@ impl Binder<'_> {
         }
     }
 
+    /// Whether a user's function takes the place of the built-in ones of a name.
+    pub(in crate::bind) fn is_hidden_by_user(&self, name: &str) -> bool {
+        crate::bind::YIELDING.contains(&name) && !self.catalog.routines_named(self.session, None, name).is_empty()
+    }
+
     /// The functions of a name: built-in ones, and those users defined in a schema or along the search path.
     fn functions_named(&self, name: &str, schema: Option<&str>) -> Cow<'static, [&'static Function]> {
         let built_in = match schema {
             None | Some(PG_CATALOG) => functions::by_name(name),
             Some(_) => &[],
         };
+        let is_vector = |function: &&Function| {
+            crate::types::vector::is_among(function.args.iter().copied().chain([function.returns]))
+        };
+        let mut built_in = Cow::Borrowed(built_in);
+        if functions::by_name(name).iter().any(is_vector) {
+            match self.catalog.vector_schema(self.session) {
+                None => built_in.to_mut().retain(|function| !is_vector(function)),
+                Some(home) if schema == Some(&home.name) => {
+                    built_in = functions::by_name(name).iter().copied().filter(is_vector).collect()
+                }
+                Some(_) => {}
+            }
+        }
         if self.catalog.routines.is_empty() || schema == Some(PG_CATALOG) {
-            return Cow::Borrowed(built_in);
+            return built_in;
         }
         let own = self.catalog.routines_named(self.session, schema, name);
         let mut found = match crate::bind::YIELDING.contains(&name) && !own.is_empty() {
             true => Vec::new(),
-            false => built_in.to_vec(),
+            false => built_in.into_owned(),
         };
         for function in own {
             // The schema that is looked into first hides what has the same arguments in others.

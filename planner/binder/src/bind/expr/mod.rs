@@ -13,11 +13,12 @@ mod row;
 mod special;
 mod subquery;
 
-pub(super) use call::{CallName, plain_args};
+pub(super) use call::CallName;
+pub(crate) use call::plain_args;
 pub(super) use field::take_field;
-pub(super) use function::FunctionChoice;
+pub(super) use function::{CallArgs, FunctionChoice, PG_CATALOG};
 pub(super) use row::{RowItem, ends_in_star, row_items};
-pub(super) use subquery::column as expr_column;
+pub(super) use subquery::{column as expr_column, subquery};
 
 use sqlparser::ast as sql;
 use sqlparser::ast::Spanned;

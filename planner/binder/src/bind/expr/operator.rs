@@ -31,7 +31,7 @@ impl Binder<'_> {
             BinaryOperator::And | BinaryOperator::Or => self.bind_logical(whole, op),
             BinaryOperator::Overlaps => self.bind_overlaps(left, right),
             _ => {
-                let name = operator_name(op)?;
+                let name = self.operator_name(op)?;
                 self.bind_comparison_or_operator(left, &name, right)
             }
         }
@@ -213,7 +213,13 @@ impl Binder<'_> {
     /// The operator a name means for operand types (PostgreSQL manual, section 10.2).
     pub(in crate::bind) fn choose_operator(&self, name: &str, left: u32, right: u32) -> SqlResult<OperatorChoice> {
         let operators = functions::operators(name);
-        let binary = operators.iter().copied().filter(|operator| operator.left != 0);
+        let exists = |operator: &Operator| {
+            operator.left != types::oid::VECTOR || self.catalog.vector_schema(self.session).is_some()
+        };
+        let binary = operators
+            .iter()
+            .copied()
+            .filter(|operator| operator.left != 0 && exists(operator));
         // One unknown side is first taken to be of the other side's type.
         let (exact_left, exact_right) = match (left, right) {
             (oid::UNKNOWN, known) => (known, known),
@@ -251,6 +257,36 @@ impl Binder<'_> {
             args,
             result,
         })
+    }
+
+    /// Name of an operator of sqlparser's.
+    pub(super) fn operator_name(&self, op: &BinaryOperator) -> SqlResult<String> {
+        if let BinaryOperator::PGCustomBinaryOperator(parts) = op {
+            return Ok(match parts.as_slice() {
+                [name] => name.clone(),
+                [schema, name] if schema == "pg_catalog" => name.clone(),
+                [schema, name]
+                    if self
+                        .catalog
+                        .vector_schema(self.session)
+                        .is_some_and(|home| home.name == *schema)
+                        && functions::operators(name)
+                            .iter()
+                            .any(|operator| operator.left == types::oid::VECTOR) =>
+                {
+                    name.clone()
+                }
+                _ => {
+                    return Err(SqlError::new(
+                        SqlState::UNDEFINED_FUNCTION,
+                        format!("operator does not exist: {}", parts.join(".")),
+                    ));
+                }
+            });
+        }
+        forms::binary_operator_name(op)
+            .map(str::to_owned)
+            .ok_or_else(|| SqlError::unsupported(format_args!("operator {op}")))
     }
 
     fn no_operator(&self, name: &str, left: u32, right: u32, no: NoChoice) -> SqlError {
@@ -362,25 +398,6 @@ fn implementation(operator: &'static Operator) -> SqlResult<&'static Function> {
             types::format_type(Type::new(operator.right))
         ))
     })
-}
-
-/// Name of an operator of sqlparser's.
-pub(super) fn operator_name(op: &BinaryOperator) -> SqlResult<String> {
-    if let BinaryOperator::PGCustomBinaryOperator(parts) = op {
-        return Ok(match parts.as_slice() {
-            [name] => name.clone(),
-            [schema, name] if schema == "pg_catalog" => name.clone(),
-            _ => {
-                return Err(SqlError::new(
-                    SqlState::UNDEFINED_FUNCTION,
-                    format!("operator does not exist: {}", parts.join(".")),
-                ));
-            }
-        });
-    }
-    forms::binary_operator_name(op)
-        .map(str::to_owned)
-        .ok_or_else(|| SqlError::unsupported(format_args!("operator {op}")))
 }
 
 /// How an operator may be written.

@@ -188,28 +188,6 @@ impl Binder<'_> {
         Ok(negate(call, negated))
     }
 
-    /// `x IS JSON …` is a call of `is_json(x, kind, unique)`.
-    pub(super) fn bind_is_json(
-        &mut self,
-        operand: &sql::Expr,
-        kind: Option<&sql::JsonPredicateType>,
-        unique: Option<&sql::JsonKeyUniqueness>,
-        negated: bool,
-    ) -> SqlResult<Expr> {
-        let operand = self.bind_expr(operand)?;
-        let operand = self.unknown_to_text(operand)?;
-        let position = operand.position;
-        let kind = kind.map_or_else(|| "value".to_owned(), |kind| kind.to_string().to_ascii_lowercase());
-        let unique = unique.is_some_and(|unique| unique.to_string().starts_with("WITH UNIQUE"));
-        let args = vec![
-            operand,
-            literal(Datum::Text(kind.into()), Type::TEXT),
-            literal(Datum::Bool(unique), Type::BOOL),
-        ];
-        let call = self.call_function("is_json", args, position)?;
-        Ok(negate(call, negated))
-    }
-
     /// `(a, b) OVERLAPS (c, d)`
     pub(super) fn bind_overlaps(&mut self, left: &sql::Expr, right: &sql::Expr) -> SqlResult<Expr> {
         let position = self.start(left);

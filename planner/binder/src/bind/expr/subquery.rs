@@ -11,7 +11,7 @@ use crate::{SqlError, SqlResult, SqlState, Type};
 
 impl Binder<'_> {
     /// Binds a query inside an expression.
-    fn bind_inner(&mut self, query: &sql::Query) -> SqlResult<Query> {
+    pub(in crate::bind) fn bind_inner(&mut self, query: &sql::Query) -> SqlResult<Query> {
         let context = self.scope().context;
         if !context.allows_subqueries() {
             let position = self.find_before(self.at(query.span()), "(");
@@ -192,7 +192,7 @@ pub(in crate::bind) fn column(column: &OutputColumn) -> Expr {
     }
 }
 
-fn subquery(kind: SubqueryKind, query: Query, ty: Type, position: Option<u32>) -> Expr {
+pub(in crate::bind) fn subquery(kind: SubqueryKind, query: Query, ty: Type, position: Option<u32>) -> Expr {
     let columns: Vec<ColumnId> = query.columns.iter().map(|column| column.id).collect();
     let kind = ExprKind::Subquery(Box::new(Subquery {
         kind,

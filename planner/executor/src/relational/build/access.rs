@@ -8,9 +8,11 @@ use std::cmp::Ordering;
 use super::Builder;
 use super::conditions::{Condition, conditions_of, is_known};
 use super::index_use::{IndexUse, Reach, value_program};
+use super::inverted;
 use super::keys::IndexView;
 use crate::SqlResult;
 use crate::bound::{Expr, ExprKind, Scan};
+use crate::catalog::IndexMethod;
 use crate::eval::OuterScope;
 use crate::optimizer::estimate::{FETCH_COST, rows_of_table};
 use crate::optimizer::estimator::is_large;
@@ -81,11 +83,54 @@ impl Builder<'_> {
         }
         let rows = rows_of_table(&scan.table);
         let beats_scan = |merit: &Merit| merit.cost <= rows || rows < SCANNED_ROWS_MIN;
+        let rival = union
+            .map(|(merit, _)| merit)
+            .or(single.as_ref().map(|(merit, _)| *merit));
+        if let Some((merit, view)) = self
+            .best_inverted(scan, conjuncts, rival)?
+            .filter(|(merit, _)| beats_scan(merit))
+        {
+            return Ok(inverted::access(&view, scan, conjuncts, scope)?.map(|access| (merit, Access::Inverted(access))));
+        }
         match (union, single) {
             (Some((merit, number)), _) if beats_scan(&merit) => self.union(scan, &views, conjuncts, number, scope),
             (_, Some((merit, used))) if beats_scan(&merit) => Ok(Some((merit, Access::Index(used.compile(scope)?)))),
             _ => Ok(None),
         }
+    }
+
+    /// The best inverted index, if it beats a rival.
+    fn best_inverted<'s>(
+        &self,
+        scan: &'s Scan,
+        conjuncts: &[Expr],
+        mut rival: Option<Merit>,
+    ) -> SqlResult<Option<(Merit, IndexView<'s>)>> {
+        let mut best = None;
+        for view in IndexView::of_method(scan, self.session, |method| *method == IndexMethod::Gin) {
+            let access = inverted::access(&view, scan, conjuncts, &mut OuterScope::default())?;
+            let Some((access, implied)) = access.zip(view.covers(conjuncts, self.estimator)) else {
+                continue;
+            };
+            let applied =
+                (0..conjuncts.len()).filter(|number| access.conditions.contains(number) || implied.contains(number));
+            let rows =
+                rows_of_table(&scan.table) * self.estimator.selectivity(applied.map(|number| &conjuncts[number]));
+            let merit = Merit {
+                reach: Reach::Interval,
+                cost: if is_large(&scan.table) {
+                    rows.max(1.0) * FETCH_COST
+                } else {
+                    0.0
+                },
+                unused: conjuncts.len() - access.conditions.len(),
+                is_secondary: true,
+            };
+            if rival.is_none_or(|rival| merit.compare(&rival).is_lt()) {
+                (rival, best) = (Some(merit), Some((merit, view)));
+            }
+        }
+        Ok(best)
     }
 
     fn best_index<'c, 'e>(

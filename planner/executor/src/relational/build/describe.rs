@@ -415,6 +415,12 @@ fn scan_kind(scan: &Scan, conjuncts: &[Expr], plan: &dyn Plan, deparser: Deparse
             index: names.pop().unwrap_or_default(),
             backward: access.reverse,
         },
+        Access::Inverted(_) | Access::Nearest(_) => Kind::IndexScan {
+            is_index_only: false,
+            target,
+            index: names.pop().unwrap_or_default(),
+            backward: false,
+        },
         Access::Union { .. } => {
             details.insert(0, Detail::List("Indexes", names));
             Kind::IndexUnion(target)

@@ -6,7 +6,7 @@ use crate::bind::Purpose;
 use crate::bind::same::{same, same_value};
 use crate::bound::visit::for_each_child_mut;
 use crate::bound::{ColumnId, Comparison, Expr, ExprKind, Scan};
-use crate::catalog::{Index, IndexSource};
+use crate::catalog::{Index, IndexMethod, IndexSource};
 use crate::eval::SessionView;
 use crate::optimizer::comparisons::{column_of, key_comparison};
 use crate::optimizer::estimator::Estimator;
@@ -26,12 +26,25 @@ pub(super) struct IndexView<'s> {
 }
 
 impl<'s> IndexView<'s> {
-    /// The indexes of a scan's table; those with expressions that cannot be bound here are left out.
+    /// The B-trees of a scan's table.
     pub(super) fn all(scan: &'s Scan, session: &dyn SessionView) -> Vec<IndexView<'s>> {
+        Self::of_method(scan, session, IndexMethod::is_btree)
+    }
+
+    /// The complete indexes of some methods; those with expressions that cannot be bound here are left out.
+    pub(super) fn of_method(
+        scan: &'s Scan,
+        session: &dyn SessionView,
+        is_wanted: fn(&IndexMethod) -> bool,
+    ) -> Vec<IndexView<'s>> {
         if session.setting("cambium.index_scans").as_deref() == Some("off") {
             return Vec::new();
         }
-        let indexes = scan.table.indexes.iter();
+        let indexes = scan
+            .table
+            .indexes
+            .iter()
+            .filter(|index| is_wanted(&index.method) && !index.is_building);
         indexes.filter_map(|index| Self::of(index, scan, session)).collect()
     }
 

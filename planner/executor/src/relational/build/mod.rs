@@ -9,8 +9,10 @@ mod engines;
 pub(crate) mod expressions;
 mod hoist;
 mod index_use;
+mod inverted;
 mod join;
 mod keys;
+mod nearest;
 mod nullable;
 mod ordered;
 mod scan;
@@ -63,6 +65,8 @@ pub(crate) struct Builder<'a> {
     estimator: &'a Estimator<'a>,
     /// The address of a sort below a LIMIT and row locks, and how many of its rows are wanted.
     limited_sort: Option<(usize, f64)>,
+    /// What a sort by distance wants of the scan that is built next.
+    nearest: Option<nearest::Demand>,
     /// How many correlated subqueries are around: parts of them that do not depend on outer columns are kept.
     depth: usize,
     /// Types of the statement's columns, for the columnar engine.
@@ -79,6 +83,7 @@ impl<'a> Builder<'a> {
             session: estimator.session,
             estimator,
             limited_sort: None,
+            nearest: None,
             depth: 0,
             types: Arc::default(),
             recorder: None,

@@ -83,6 +83,7 @@ impl Builder<'_> {
             return self.append(scan, members, conjuncts, needed, scope);
         }
         let access = self.choose_access(scan, conjuncts, scope)?;
+        let access = self.nearest_access(scan, conjuncts, &access, scope)?.unwrap_or(access);
         self.scan_by(scan, conjuncts, access, needed, scope)
     }
 
@@ -169,7 +170,8 @@ impl Builder<'_> {
             return Ok(None);
         };
         let is_plain = |conjunct: &Expr| !conjunct.has_subquery() && !conjunct.is_volatile();
-        if scan.members.is_some() || scan.row_key.is_some() || !conjuncts.iter().all(is_plain) {
+        if self.nearest.is_some() || scan.members.is_some() || scan.row_key.is_some() || !conjuncts.iter().all(is_plain)
+        {
             return Ok(None);
         }
         let own = Layout::new(input.output_columns());

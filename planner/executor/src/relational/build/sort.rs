@@ -32,10 +32,17 @@ impl Builder<'_> {
         keys.iter().for_each(|key| needed.extend(key.expr.columns()));
         let is_repeatable = Self::is_repeatable(input) && !keys.iter().any(|key| key.expr.is_volatile());
         let presorted = (top.is_some() && is_repeatable).then(|| self.presorted(input, keys, wanted));
-        let (source, presorted) = match presorted.flatten() {
+        let presorted = presorted.flatten();
+        let nearest = top
+            .filter(|_| is_repeatable && presorted.is_none())
+            .and_then(|top| self.nearest_demand(input, keys.first()?, top));
+        let is_repeatable = is_repeatable && nearest.is_none();
+        self.nearest = nearest;
+        let (source, presorted) = match presorted {
             Some((Ordered { rel, order }, count)) => (self.build_in_order(&rel, &order, &needed, scope)?, count),
             None => (self.build(input, &needed, scope)?, 0),
         };
+        self.nearest = None;
         let mut expressions = self.expressions(source.layout(), scope);
         let keys = expressions.sort_keys(keys)?;
         let top = match top {

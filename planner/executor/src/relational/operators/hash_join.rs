@@ -17,6 +17,7 @@ use crate::SqlResult;
 use crate::bound::JoinKind;
 use crate::eval::order::KeyValues;
 use crate::eval::{Layout, Program};
+use crate::relational::adaptive::Begun;
 use crate::relational::batch::{BATCH_BYTES, BATCH_ROWS, Batch};
 use crate::relational::evaluator::{Evaluator, SubPlans};
 use crate::relational::memory::{Allowance, Reservation};
@@ -287,15 +288,18 @@ impl HashJoin {
             let allowed = plan.lookup_rows_max - self.looked_up;
             let (early, has_ended) = self.read_ahead(rows_max, allowed).await?;
             let count: usize = early.iter().map(Batch::len).sum();
-            let table = if count <= allowed {
-                self.look_up(&early).await?
-            } else {
-                None
+            let found = match count <= allowed {
+                true => self.look_up(&early).await?,
+                false => None,
             };
-            self.looked_up += count;
-            self.has_more_lookups = table.is_some() && !has_ended;
-            self.early = early.into_iter();
-            if let Some(table) = table {
+            let served = found.as_ref().map_or(count, |(_, served)| *served);
+            self.looked_up += served;
+            self.has_more_lookups = found.is_some() && (!has_ended || served < count);
+            self.early = match served < count {
+                true => vec![self.put_back(early, served)].into_iter(),
+                false => early.into_iter(),
+            };
+            if let Some((table, _)) = found {
                 return Ok(table);
             }
         }
@@ -304,6 +308,16 @@ impl HashJoin {
             .clone()
             .open(&self.evaluator.runtime, &self.evaluator.frame)?;
         self.load(right, Some(0)).await
+    }
+
+    /// Returns the first `kept` left rows. The others are read again.
+    fn put_back(&mut self, early: Vec<Batch>, kept: usize) -> Batch {
+        let mut first = Batch::new(self.plan.left.layout().width());
+        early.into_iter().for_each(|batch| first.append(batch));
+        let rest = Some(std::mem::replace(&mut self.left, Box::new(Ended)));
+        let rows = first.split_off(kept);
+        self.left = Box::new(Begun { rows, rest });
+        first
     }
 
     /// The next left rows, and whether they are the last: as many as are wanted, or one more than is `allowed` for look-ups.
@@ -424,8 +438,9 @@ impl HashJoin {
         }
     }
 
-    /// Reads the right rows of just the keys that the left rows have; `None` if they do not fit into memory.
-    async fn look_up(&mut self, left: &[Batch]) -> SqlResult<Option<Table>> {
+    /// Reads the partners of as many left rows as fit into memory, and returns that number too. `None` if those of the first key
+    /// do not fit.
+    async fn look_up(&mut self, left: &[Batch]) -> SqlResult<Option<(Table, usize)>> {
         let plan = self.plan.clone();
         let mut table = Table {
             rows: Batch::new(plan.right.layout().width()),
@@ -434,7 +449,7 @@ impl HashJoin {
         let Some(lookup) = &plan.lookup else { return Ok(None) };
         let mut seen = ahash::AHashSet::new();
         let runtime = self.evaluator.runtime.clone();
-        for row in left.iter().flat_map(Batch::rows) {
+        for (served, row) in left.iter().flat_map(Batch::rows).enumerate() {
             let Some(key) = key_of(&mut self.evaluator, &plan.left_keys, row).await? else {
                 continue;
             };
@@ -454,12 +469,15 @@ impl HashJoin {
                     // Spilling would lose the order.
                     self.reservation.require()?;
                 } else if !self.reservation.fits(Allowance::Hash) {
+                    if seen.len() > 1 {
+                        return Ok(Some((table, served)));
+                    }
                     self.reservation.release();
                     return Ok(None);
                 }
             }
             runtime.breathe().await?;
         }
-        Ok(Some(table))
+        Ok(Some((table, left.iter().map(Batch::len).sum())))
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use ahash::AHashSet;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -16,6 +17,7 @@ use crate::bound::{ColumnId, RelationRef};
 use crate::counters::RelationEvent;
 use crate::eval::{Layout, Program};
 use crate::explain::node::Measure;
+use crate::inverted;
 use crate::optimizer::estimate::{FETCH_COST, rows_of_table};
 use crate::relational::access::{Access, Target};
 use crate::relational::adaptive::{COLUMNAR_ROWS_MIN, take_begun};
@@ -23,6 +25,7 @@ use crate::relational::batch::{BATCH_BYTES, Batch};
 use crate::relational::conditions::ScanConditions;
 use crate::relational::covering::Covering;
 use crate::relational::evaluator::{Evaluator, SubPlans};
+use crate::relational::late_index;
 use crate::relational::operators::lock_rows::lock_timeout;
 use crate::relational::plan::{Operator, Plan};
 use crate::relational::read_locks::{ReadLocks, is_bounded};
@@ -30,6 +33,7 @@ use crate::relational::read_paths::QueryReads;
 use crate::relational::runtime::{Frame, Runtime};
 use crate::relational::source::RowSource;
 use crate::session::ExecutionSession;
+use crate::vector::{Nearest, Next};
 
 /// A compiled scan.
 #[derive(Debug)]
@@ -82,6 +86,8 @@ impl Plan for ScanPlan {
             pending: Vec::new().into_iter(),
             unread: Vec::new().into_iter(),
             locks: None,
+            passed: 0,
+            skipped: None,
         }))
     }
 
@@ -105,6 +111,10 @@ struct ScanOperator {
     unread: std::vec::IntoIter<Key>,
     /// SERIALIZABLE: locks to take on rows before they are read.
     locks: Option<ReadLocks>,
+    /// Rows that passed the conditions since a search for the nearest last gave keys.
+    passed: usize,
+    /// The rows that such a search gave before it was left for the table.
+    skipped: Option<Box<AHashSet<Key>>>,
 }
 
 enum State {
@@ -116,6 +126,7 @@ enum State {
     /// Single keys, still to be read.
     Keys(std::vec::IntoIter<Key>),
     Entries(Entries),
+    Nearest(Box<Nearest>),
     /// The one row that stands for the scan while a locked row is looked at again.
     Replaced(Key, Row),
     /// The same scan through the column cache.
@@ -164,6 +175,7 @@ impl Operator for ScanOperator {
                     }
                 }
                 if passes {
+                    self.passed += 1;
                     batch.push(plan.slots.iter().map(|slot| row[*slot].clone()));
                     if batch.is_full(rows_max) {
                         return Ok(Some(batch));
@@ -219,7 +231,10 @@ impl ScanOperator {
         let keys = match &mut self.state {
             State::Closed | State::Columns(_) | State::Done => None,
             State::Rows(stream, rest) => loop {
-                if let Some(rows) = stream.next().await.transpose()? {
+                if let Some(mut rows) = stream.next().await.transpose()? {
+                    if let Some(skipped) = &self.skipped {
+                        rows.retain(|(key, _)| !skipped.contains(key));
+                    }
                     return Ok(Some(rows));
                 }
                 match rest.next() {
@@ -249,6 +264,17 @@ impl ScanOperator {
                 }
             }
             State::Entries(entries) => entries.next(&*source, &self.plan).await?,
+            State::Nearest(search) => {
+                match Box::pin(search.next(&self.evaluator.runtime, std::mem::take(&mut self.passed))).await? {
+                    Next::Fetch(keys) => Some(keys),
+                    Next::Stop => None,
+                    Next::ReadTable(seen) => {
+                        self.skipped = Some(Box::new(seen));
+                        self.read_table();
+                        Some(Vec::new())
+                    }
+                }
+            }
             State::Replaced(key, row) => {
                 let row = (key.clone(), std::mem::take(row));
                 self.state = State::Done;
@@ -305,6 +331,33 @@ impl ScanOperator {
             locks.lock_predicate(plan, &targets).await?;
             self.locks = Some(locks);
         }
+        if let (Access::Nearest(access), None) = (&plan.access, &self.locks)
+            && let Some(search) = access.start(&runtime.eval_context(&self.evaluator.frame))
+        {
+            return Ok(State::Nearest(Box::new(search)));
+        }
+        if matches!(
+            targets,
+            Target::IndexRanges { .. } | Target::Inverted { .. } | Target::Union(_)
+        ) && !runtime.source.has_indexes(&plan.table, &plan.access.indexes()).await?
+        {
+            targets = match targets {
+                Target::IndexRanges { index, ranges, .. } if plan.access.is_ordered() => {
+                    Target::Keys(Box::pin(late_index::ordered_keys(&runtime, plan, index, &ranges)).await?)
+                }
+                _ => Target::all(),
+            };
+        }
+        if let Target::Inverted { index, clauses } = targets {
+            let keys = Box::pin(inverted::candidates(
+                &runtime,
+                (plan.table.id, index),
+                clauses,
+                plan.entries_max(),
+            ))
+            .await?;
+            targets = keys.map_or_else(Target::all, Target::Keys);
+        }
         if let Target::Union(arms) = targets {
             targets = self.union_keys(arms).await?.map_or_else(Target::all, Target::Keys);
             if let Some(locks) = &self.locks {
@@ -314,7 +367,7 @@ impl ScanOperator {
         let is_locked = self.locks.is_some();
         Ok(match targets {
             Target::Nothing => State::Done,
-            Target::Union(_) => unreachable!("it was just replaced by its keys"),
+            Target::Inverted { .. } | Target::Union(_) => unreachable!("it was just replaced by its keys"),
             Target::Ranges(ranges) => {
                 let is_candidates = is_locked && ranges.iter().all(is_bounded);
                 let mut rest = ranges.into_iter();
@@ -368,7 +421,9 @@ impl ScanOperator {
         let mut found = BTreeSet::new();
         for target in targets {
             let batches: Vec<BoxStream<'_, Result<Vec<Key>, TxnError>>> = match target {
-                Target::Nothing | Target::Union(_) => unreachable!("an arm has rows, and is no union"),
+                Target::Nothing | Target::Inverted { .. } | Target::Union(_) => {
+                    unreachable!("an arm has rows of a B-tree")
+                }
                 Target::Keys(keys) => vec![futures::stream::iter([Ok(keys)]).boxed()],
                 Target::Ranges(ranges) => {
                     let rows = ranges
@@ -422,16 +477,21 @@ impl ScanOperator {
             count += keys.len();
             early.push_back(keys);
             if count > self.plan.entries_max() {
-                let session = &self.evaluator.runtime.session;
-                session.count(self.plan.table.id, RelationEvent::Scan);
-                self.selection = self.wanted();
-                let whole = source.scan(self.plan.table.id, &self.selection, KeyRange::default(), false);
-                self.state = State::Rows(whole, Vec::new().into_iter());
+                self.read_table();
                 return Ok(());
             }
         }
         entries.early = early;
         Ok(())
+    }
+
+    /// Leaves an index for the table.
+    fn read_table(&mut self) {
+        self.selection = self.wanted();
+        let (runtime, table) = (&self.evaluator.runtime, self.plan.table.id);
+        runtime.session.count(table, RelationEvent::Scan);
+        let whole = runtime.source.scan(table, &self.selection, KeyRange::default(), false);
+        self.state = State::Rows(whole, Vec::new().into_iter());
     }
 
     /// What the plan wants of rows.
@@ -488,7 +548,7 @@ impl ScanPlan {
         match &self.access {
             Access::Full => session.count(self.table.id, RelationEvent::Scan),
             Access::Index(access) => session.count(access.index, RelationEvent::Scan),
-            Access::Union { .. } => {
+            Access::Inverted(_) | Access::Nearest(_) | Access::Union { .. } => {
                 for index in self.access.indexes() {
                     session.count(index, RelationEvent::Scan);
                 }

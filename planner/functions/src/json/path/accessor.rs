@@ -3,10 +3,10 @@
 use std::ops::RangeInclusive;
 
 use super::cursor::Values;
-use super::datetime;
 use super::evaluate::{Fault, Scope, single_number};
 use super::item::Value;
 use super::syntax::{Expr, Step};
+use super::{convert, datetime, temporal};
 use crate::SqlState;
 
 /// The results of an accessor.
@@ -44,6 +44,12 @@ impl<'s, 'a> Scope<'s, 'a> {
             }
             Step::Method(method) => self.method(*method, value),
             Step::DateTime(template) => datetime::parse(template.as_deref(), &value.item).map(Values::computed),
+            Step::Convert(conversion, arguments) => {
+                convert::convert(self.evaluator, *conversion, arguments, &value.item).map(Values::computed)
+            }
+            Step::Temporal(target, precision) => {
+                temporal::read(self.evaluator, *target, precision.as_ref(), &value.item).map(Values::computed)
+            }
         }
     }
 

@@ -118,5 +118,6 @@ fn takes_arrays(step: &Step) -> bool {
         Step::Elements(_) | Step::AnyElement | Step::AnyDepth(..) => true,
         Step::Method(method) => matches!(method, Method::Size | Method::Type),
         Step::Member(_) | Step::AnyMember | Step::Filter(_) | Step::DateTime(_) => false,
+        Step::Convert(..) | Step::Temporal(..) => false,
     }
 }

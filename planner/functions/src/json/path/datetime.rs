@@ -7,13 +7,14 @@ use storage::{Datum, Jsonb};
 use super::evaluate::{Evaluator, Fault};
 use super::item::Item;
 use crate::json::encode;
-use crate::types::calendar;
 use crate::types::datetime::timestamp_to_moment;
+use crate::types::zone::ZoneName;
+use crate::types::{abbreviation, calendar};
 use crate::{SqlError, SqlState};
 
 const MICROS_PER_SECOND: i64 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
-const INVALID_ARGUMENT: SqlState = SqlState::INVALID_ARGUMENT_FOR_JSON_DATETIME;
+pub(super) const INVALID_ARGUMENT: SqlState = SqlState::INVALID_ARGUMENT_FOR_JSON_DATETIME;
 
 /// The date or time that a string stands for.
 pub(super) fn parse<'a>(template: Option<&str>, item: &Item<'_>) -> Result<Item<'a>, Fault> {
@@ -93,29 +94,29 @@ pub(super) fn compare(evaluator: &Evaluator<'_>, left: &Item<'_>, right: &Item<'
             | (Time(_), TimeTz(..))
             | (TimeTz(..), Time(_))
     );
-    if needs_zone && !evaluator.use_zone {
+    if needs_zone {
         // PostgreSQL names the conversion from the type without a zone to the one with it.
-        let (from, to) = if matches!(a, TimeTz(..) | TimestampTz(_)) {
-            (b, a)
-        } else {
-            (a, b)
-        };
-        let (from, to) = (short_name(from), short_name(to));
-        let message = format!("cannot convert value from {from} to {to} without time zone usage");
-        let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
-        return Err(Fault::Hard(error.hint("Use *_tz() function for time zone support.")));
+        match a {
+            TimeTz(..) | TimestampTz(_) => require_zone(evaluator, b, a)?,
+            _ => require_zone(evaluator, a, b)?,
+        }
     }
     let zone = &evaluator.session.style().zone;
     let local = |value: &Datum| match value {
-        Date(days) => Some(i64::from(*days) * MICROS_PER_DAY),
+        // A date may lie beyond the last timestamp.
+        Date(days) => Some(i64::from(*days).saturating_mul(MICROS_PER_DAY)),
         Timestamp(micros) => Some(*micros),
         _ => None,
     };
     let moment = |value: &Datum| match value {
         TimestampTz(micros) => Some(*micros),
-        other => local(other).and_then(|micros| timestamp_to_moment(micros, zone)),
+        other => local(other).map(|micros| {
+            let moment = calendar::is_valid_timestamp(micros).then(|| timestamp_to_moment(micros, zone));
+            moment.flatten().unwrap_or(micros)
+        }),
     };
     Ok(match (a, b) {
+        (Date(a), Date(b)) => Some(a.cmp(b)),
         (Date(_) | Timestamp(_), Date(_) | Timestamp(_)) => Some(local(a).cmp(&local(b))),
         (Date(_) | Timestamp(_) | TimestampTz(_), Date(_) | Timestamp(_) | TimestampTz(_)) => {
             Some(moment(a).cmp(&moment(b)))
@@ -128,14 +129,32 @@ pub(super) fn compare(evaluator: &Evaluator<'_>, left: &Item<'_>, right: &Item<'
     })
 }
 
+/// 0A000 unless the session's time zone may be used to convert between the types of two values.
+pub(super) fn require_zone(evaluator: &Evaluator<'_>, from: &Datum, to: &Datum) -> Result<(), Fault> {
+    if evaluator.use_zone {
+        return Ok(());
+    }
+    let (from, to) = (short_name(from), short_name(to));
+    let message = format!("cannot convert value from {from} to {to} without time zone usage");
+    let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
+    Err(Fault::Hard(error.hint("Use *_tz() function for time zone support.")))
+}
+
+/// The offset west of UTC of a zone that is written as `+05:30`, `Z` or `EST`, and the text behind it.
+pub(super) fn leading_zone(text: &str) -> Option<(i32, &str)> {
+    let mut scanner = Scanner { rest: text.as_bytes() };
+    let west = scanner.zone()??;
+    Some((west, &text[text.len() - scanner.rest.len()..]))
+}
+
 /// Seconds west of UTC at the transaction's start, which a time without a zone is taken in.
-fn current_offset(evaluator: &Evaluator<'_>) -> i32 {
+pub(super) fn current_offset(evaluator: &Evaluator<'_>) -> i32 {
     let now = evaluator.session.transaction_timestamp();
     crate::types::datetime::local_fields(now, &evaluator.session.style().zone).1
 }
 
 /// The ISO forms that `.datetime()` knows without a template.
-fn recognize(text: &str) -> Option<(Datum, i32)> {
+pub(super) fn recognize(text: &str) -> Option<(Datum, i32)> {
     let mut scanner = Scanner { rest: text.as_bytes() };
     let date = scanner.date();
     if date.is_some() && scanner.rest.is_empty() {
@@ -150,6 +169,9 @@ fn recognize(text: &str) -> Option<(Datum, i32)> {
     let micros = scanner.time()?;
     let west = scanner.zone()?;
     if !scanner.rest.is_empty() {
+        return None;
+    }
+    if date.is_some_and(|days| !calendar::is_valid_timestamp(i64::from(days).saturating_mul(MICROS_PER_DAY))) {
         return None;
     }
     let value = match (date, west) {
@@ -198,7 +220,7 @@ impl Scanner<'_> {
     }
 
     fn date(&mut self) -> Option<i32> {
-        let year = self.number(4)?;
+        let year = self.number(7)?;
         let month = self.eat(b"-").then(|| self.number(2))??;
         let day = self.eat(b"-").then(|| self.number(2))??;
         let valid = year > 0 && (1..=12).contains(&month) && (1..=calendar::days_in_month(year, month)).contains(&day);
@@ -223,6 +245,15 @@ impl Scanner<'_> {
 
     /// Seconds west of UTC; `None` inside if there is no zone, `None` outside if it is malformed.
     fn zone(&mut self) -> Option<Option<i32>> {
+        let letters = self.rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count();
+        if letters > 0 {
+            let (name, rest) = self.rest.split_at(letters);
+            self.rest = rest;
+            return match abbreviation::lookup(std::str::from_utf8(name).ok()?)? {
+                ZoneName::Abbreviation(west, _) => Some(Some(west)),
+                ZoneName::Dynamic(_) | ZoneName::Zone(_) => None,
+            };
+        }
         self.spaces();
         let sign = match self.rest.first() {
             None => return Some(None),

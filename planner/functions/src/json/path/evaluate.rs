@@ -42,6 +42,8 @@ pub(super) struct Evaluator<'a> {
     pub(super) lax: bool,
     pub(super) root: Value<'a>,
     pub(super) variables: Option<JsonRef<'a>>,
+    /// The variables of a PASSING clause.
+    pub(super) passed: &'a [(&'a str, Item<'a>)],
     /// The number of the last object that can be an [`Origin`]: the document is 0, the variables are 1.
     pub(super) objects: Cell<i64>,
     /// Comparisons may use the session's time zone.
@@ -64,6 +66,7 @@ impl<'a> Evaluator<'a> {
                 origin: Origin::Document,
             },
             variables,
+            passed: &[],
             objects: Cell::new(i64::from(variables.is_some())),
             use_zone,
             session,
@@ -169,13 +172,17 @@ impl<'s, 'a> Scope<'s, 'a> {
     }
 
     fn variable(self, name: &str) -> Result<Values<'s, 'a>, Fault> {
-        let value = self.evaluator.variables.and_then(|variables| variables.get(name));
-        let value = value.ok_or_else(|| {
+        let stored = self.evaluator.variables.and_then(|variables| variables.get(name));
+        let passed = || self.evaluator.passed.iter().find(|(known, _)| *known == name);
+        let item = stored
+            .map(Item::Stored)
+            .or_else(|| passed().map(|(_, item)| item.clone()));
+        let item = item.ok_or_else(|| {
             let message = format!("could not find jsonpath variable \"{name}\"");
             Fault::Hard(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
         })?;
         Ok(Values::One(Value {
-            item: Item::Stored(value),
+            item,
             origin: Origin::Variables,
         }))
     }

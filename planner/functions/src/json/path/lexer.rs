@@ -27,6 +27,9 @@ const SYMBOLS: [&str; 28] = [
 ];
 const MORE_SYMBOLS: [&str; 4] = [":", "-", "+", "/"];
 
+/// A longer integer with a prefix is no number: it could not be a numeric, and converting it takes quadratic time.
+const PREFIXED_BYTES_MAX: usize = 100_000;
+
 /// Scanner over one text.
 pub(super) struct Lexer<'a> {
     text: &'a str,
@@ -149,7 +152,10 @@ impl<'a> Lexer<'a> {
     /// A number if one stands here, by the rule of the longest match: `1a` is a number with junk behind it, `1ab` a word.
     fn number(&mut self) -> SqlResult<Option<Token>> {
         let rest = &self.bytes()[self.at..];
-        let digits = |from: usize| run(&rest[from.min(rest.len())..], |byte| byte.is_ascii_digit());
+        if let Some(token) = self.prefixed_integer() {
+            return Ok(Some(token));
+        }
+        let digits = |from: usize| digit_run(&rest[from.min(rest.len())..], 10);
         let whole = match rest.first() {
             Some(b'0') => 1,
             Some(b'1'..=b'9') => digits(0),
@@ -188,12 +194,31 @@ impl<'a> Lexer<'a> {
         }
         self.at += size;
         self.show(start, self.at);
-        let text = self.text[start..self.at].into();
+        let text = self.text[start..self.at].replace('_', "").into();
         Ok(Some(if integer {
             Token::Integer(text)
         } else {
             Token::Number(text)
         }))
+    }
+
+    /// `0x1F`, `0o17` or `0b11`, in decimal.
+    fn prefixed_integer(&mut self) -> Option<Token> {
+        let (start, rest) = (self.at, &self.bytes()[self.at..]);
+        let radix = match rest {
+            [b'0', b'x' | b'X', ..] => 16,
+            [b'0', b'o' | b'O', ..] => 8,
+            [b'0', b'b' | b'B', ..] => 2,
+            _ => return None,
+        };
+        let size = 2 + digit_run(&rest[2..], radix);
+        if size == 2 || size > PREFIXED_BYTES_MAX || run(rest, is_other) > size {
+            return None;
+        }
+        let number = num_bigint::BigUint::parse_bytes(&rest[2..size], radix)?;
+        self.at += size;
+        self.show(start, self.at);
+        Some(Token::Integer(number.to_string().into()))
     }
 
     fn word(&mut self) -> SqlResult<Token> {
@@ -326,6 +351,16 @@ impl<'a> Lexer<'a> {
 /// Length of the run of bytes of a class.
 fn run(bytes: &[u8], class: impl Fn(u8) -> bool) -> usize {
     bytes.iter().take_while(|byte| class(**byte)).count()
+}
+
+/// Length of the run of digits, between two of which one underscore may stand.
+fn digit_run(bytes: &[u8], radix: u32) -> usize {
+    let is_digit = |at: usize| bytes.get(at).is_some_and(|byte| char::from(*byte).is_digit(radix));
+    let mut size = 0;
+    while is_digit(size) || size > 0 && bytes.get(size) == Some(&b'_') && is_digit(size + 1) {
+        size += 1;
+    }
+    size
 }
 
 fn surrogate(detail: &str) -> SqlError {

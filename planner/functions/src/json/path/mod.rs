@@ -10,6 +10,7 @@
 //! the crate sql-json-path evaluates over its own document types and has other errors.
 
 mod accessor;
+mod convert;
 mod cursor;
 mod datetime;
 mod evaluate;
@@ -17,12 +18,16 @@ mod item;
 mod layout;
 mod lexer;
 mod method;
+mod mutability;
 mod parser;
+mod passing;
 mod predicate;
 mod print;
 mod regex;
+mod requirements;
 mod syntax;
 mod template;
+mod temporal;
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -33,6 +38,9 @@ use storage::{Datum, JsonBuilder, Jsonb};
 
 use evaluate::{Evaluator, Fault};
 use item::Item;
+pub(super) use mutability::is_mutable;
+pub(super) use passing::{Found, Passing};
+pub(super) use requirements::requirements;
 use syntax::JsonPath;
 
 use super::{built, invalid};

@@ -6,7 +6,7 @@ use storage::{Jsonb, Numeric};
 
 use super::lexer::{Lexer, Token};
 use super::regex::Pattern;
-use super::syntax::{Arithmetic, Comparison, Condition, Expr, Head, JsonPath, Method, Step};
+use super::syntax::{Arithmetic, Comparison, Condition, Conversion, Expr, Head, JsonPath, Method, Step, Temporal};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Deepest nesting of parentheses, operators and filters.
@@ -438,11 +438,50 @@ impl Parser<'_> {
                 self.expect(")")?;
                 return Ok(Step::DateTime(template));
             }
-            _ => return Err(self.unexpected()),
+            other => return self.conversion(other),
         };
         self.advance()?;
         self.expect(")")?;
         Ok(Step::Method(method))
+    }
+
+    /// A method that converts, from its opening parenthesis on.
+    fn conversion(&mut self, name: &str) -> SqlResult<Step> {
+        let step = if let Some(target) = Temporal::ALL.into_iter().find(|target| target.name() == name) {
+            self.advance()?;
+            let has_precision = target != Temporal::Date && !self.is_symbol(")");
+            Step::Temporal(target, has_precision.then(|| self.integer()).transpose()?)
+        } else if let Some(conversion) = Conversion::ALL.into_iter().find(|conversion| conversion.name() == name) {
+            self.advance()?;
+            let mut arguments = Vec::new();
+            let mut has_more = conversion == Conversion::Decimal && !self.is_symbol(")");
+            while has_more {
+                let is_negative = !self.take("+")? && self.take("-")?;
+                let number = self.integer()?;
+                arguments.push(if is_negative { number.neg() } else { number });
+                has_more = self.take(",")?;
+            }
+            if arguments.len() > 2 {
+                return Err(
+                    SqlError::new(SqlState::SYNTAX_ERROR, "invalid input syntax for type jsonpath")
+                        .detail(".decimal() can only have an optional precision[,scale]."),
+                );
+            }
+            Step::Convert(conversion, arguments)
+        } else {
+            return Err(self.unexpected());
+        };
+        self.expect(")")?;
+        Ok(step)
+    }
+
+    fn integer(&mut self) -> SqlResult<Numeric> {
+        let Token::Integer(text) = &self.token else {
+            return Err(self.unexpected());
+        };
+        let number = text.parse()?;
+        self.advance()?;
+        Ok(number)
     }
 
     fn any_depth(&mut self) -> SqlResult<Step> {

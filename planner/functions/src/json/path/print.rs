@@ -115,6 +115,12 @@ fn write_step(out: &mut impl Write, step: &Step) -> fmt::Result {
             out.write_char(')')
         }
         Step::Method(method) => write!(out, ".{}()", method.name()),
+        Step::Convert(conversion, arguments) => {
+            let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
+            write!(out, ".{}({})", conversion.name(), arguments.join(","))
+        }
+        Step::Temporal(target, None) => write!(out, ".{}()", target.name()),
+        Step::Temporal(target, Some(precision)) => write!(out, ".{}({precision})", target.name()),
         Step::DateTime(None) => out.write_str(".datetime()"),
         Step::DateTime(Some(template)) => {
             out.write_str(".datetime(")?;

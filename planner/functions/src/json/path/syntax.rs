@@ -95,6 +95,58 @@ pub(super) enum Step {
     Method(Method),
     /// `.datetime(template)`
     DateTime(Option<Arc<str>>),
+    /// `.integer()`, `.decimal(precision, scale)` and their like.
+    Convert(Conversion, Vec<Numeric>),
+    /// `.date()`, `.time(precision)` and their like.
+    Temporal(Temporal, Option<Numeric>),
+}
+
+/// Methods that convert a scalar to another kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Conversion {
+    Bigint,
+    Boolean,
+    Decimal,
+    Integer,
+    Number,
+    String,
+}
+
+impl Conversion {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Bigint,
+        Self::Boolean,
+        Self::Decimal,
+        Self::Integer,
+        Self::Number,
+        Self::String,
+    ];
+
+    pub(super) fn name(self) -> &'static str {
+        ["bigint", "boolean", "decimal", "integer", "number", "string"][self as usize]
+    }
+}
+
+/// Methods that read a string as one type of date or time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Temporal {
+    Date,
+    Time,
+    TimeTz,
+    Timestamp,
+    TimestampTz,
+}
+
+impl Temporal {
+    pub(super) const ALL: [Self; 5] = [Self::Date, Self::Time, Self::TimeTz, Self::Timestamp, Self::TimestampTz];
+
+    pub(super) fn name(self) -> &'static str {
+        ["date", "time", "time_tz", "timestamp", "timestamp_tz"][self as usize]
+    }
+
+    pub(super) fn is_zoned(self) -> bool {
+        matches!(self, Self::TimeTz | Self::TimestampTz)
+    }
 }
 
 /// Methods without arguments.

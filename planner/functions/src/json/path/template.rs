@@ -10,7 +10,7 @@ const MICROS_PER_SECOND: i64 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 
 /// A field and the most digits it takes.
-const FIELDS: [(&str, Field, usize); 14] = [
+const FIELDS: [(&str, Field, usize); 22] = [
     ("YYYY", Field::Year, 4),
     ("MM", Field::Month, 2),
     ("DD", Field::Day, 2),
@@ -23,6 +23,14 @@ const FIELDS: [(&str, Field, usize); 14] = [
     ("US", Field::Microsecond, 6),
     ("TZH", Field::ZoneHour, 2),
     ("TZM", Field::ZoneMinute, 2),
+    ("TZ", Field::Zone, 0),
+    ("OF", Field::Zone, 0),
+    ("FF1", Field::Microsecond, 1),
+    ("FF2", Field::Microsecond, 2),
+    ("FF3", Field::Microsecond, 3),
+    ("FF4", Field::Microsecond, 4),
+    ("FF5", Field::Microsecond, 5),
+    ("FF6", Field::Microsecond, 6),
     ("AM", Field::HalfDay, 2),
     ("PM", Field::HalfDay, 2),
 ];
@@ -40,6 +48,7 @@ enum Field {
     Microsecond,
     ZoneHour,
     ZoneMinute,
+    Zone,
     HalfDay,
 }
 
@@ -77,16 +86,23 @@ pub(super) fn parse(template: &str, text: &str) -> Result<(Datum, i32), Fault> {
             input = read_field(*field, written, *digits, input, &mut parts)?;
         } else if let Some(quoted) = format.strip_prefix('"') {
             let (literal, rest) = quoted.split_once('"').unwrap_or((quoted, ""));
-            input = input.get(literal.len()..).unwrap_or("");
+            for character in literal.chars() {
+                let rest = input.strip_prefix(character);
+                input = rest.ok_or_else(|| mismatch(format!("unmatched format character \"{character}\"")))?;
+            }
             format = rest;
         } else {
             let character = format.chars().next().unwrap_or(' ');
+            if !"-./,':; ".contains(character) && !"BCDFIJMQRSTWY".contains(character.to_ascii_uppercase()) {
+                let message = format!("invalid datetime format separator: \"{character}\"");
+                return Err(Fault::Hard(SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message)));
+            }
             if character.is_alphanumeric() {
                 let message = format!("datetime template \"{template}\" is not supported in jsonpath");
                 let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
-                return Err(Fault::Hard(
-                    error.hint("Use the fields YYYY MM DD HH24 HH12 MI SS MS US TZH TZM AM."),
-                ));
+                return Err(Fault::Hard(error.hint(
+                    "Use the fields YYYY MM DD HH24 HH12 MI SS MS US FF1-FF6 TZH TZM TZ OF AM.",
+                )));
             }
             format = &format[character.len_utf8()..];
             input = separator(character, input)?;
@@ -101,6 +117,12 @@ pub(super) fn parse(template: &str, text: &str) -> Result<(Datum, i32), Fault> {
         .zone
         .map_or(0, |(sign, hours, minutes)| -sign * (hours * 3600 + minutes * 60));
     assemble(&parts).map(|value| (value, west))
+}
+
+/// Whether a template has a field for the time zone.
+pub(super) fn has_zone(template: &str) -> bool {
+    let mut unquoted = template.split('"').step_by(2).map(str::to_ascii_uppercase);
+    unquoted.any(|part| part.contains("TZ") || part.contains("OF"))
 }
 
 fn separator(character: char, input: &str) -> Result<&str, Fault> {
@@ -124,6 +146,12 @@ fn read_field<'t>(
     let input = input.trim_start_matches(' ');
     if input.is_empty() {
         return Err(mismatch("input string is too short for datetime format"));
+    }
+    if field == Field::Zone {
+        let zone = super::datetime::leading_zone(input);
+        let (west, rest) = zone.ok_or_else(|| mismatch(format!("invalid value \"{input}\" for \"{name}\"")))?;
+        parts.zone = Some((-west.signum(), west.abs() / 3600, west.abs() / 60 % 60));
+        return Ok(rest);
     }
     if field == Field::HalfDay {
         let word = input.get(..2).unwrap_or("").to_ascii_lowercase();
@@ -168,7 +196,7 @@ fn read_field<'t>(
             let (sign, hours, _) = parts.zone.unwrap_or((1, 0, 0));
             parts.zone = Some((sign, hours, value));
         }
-        Field::HalfDay => {}
+        Field::HalfDay | Field::Zone => {}
     }
     Ok(rest)
 }

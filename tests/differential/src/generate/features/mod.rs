@@ -3,6 +3,7 @@
 mod aggregates;
 mod alter;
 mod clock;
+mod gin;
 mod indexes;
 mod insert;
 mod operations;
@@ -10,6 +11,7 @@ mod paths;
 mod queries;
 mod repeat;
 mod sessions;
+mod sql_json;
 mod tables;
 mod transactions;
 mod update;
@@ -25,6 +27,7 @@ pub const ALL: &[&[Feature]] = &[
     aggregates::FEATURES,
     alter::FEATURES,
     clock::FEATURES,
+    gin::FEATURES,
     indexes::FEATURES,
     insert::FEATURES,
     operations::FEATURES,
@@ -32,6 +35,7 @@ pub const ALL: &[&[Feature]] = &[
     queries::FEATURES,
     repeat::FEATURES,
     sessions::FEATURES,
+    sql_json::FEATURES,
     tables::FEATURES,
     transactions::FEATURES,
     update::FEATURES,

@@ -1,0 +1,59 @@
+//! Keeps out of the registry what a node of the previous version could not read, until the upgrade is finished.
+
+use txn::Version;
+
+use super::Ddl;
+use crate::catalog::ConstraintKind;
+use crate::catalog::registry::Object;
+use crate::{SqlError, SqlResult, SqlState};
+
+/// Parts of the stored form of the definitions that came with version 16: members, and the words of stored expressions.
+const SINCE_16: &[&str] = &[
+    "\"method\":",
+    "\"is_building\":",
+    "\"key_paths\":",
+    "\"vector_extension\":",
+    "sql/json ",
+    " IS JSON",
+    " IS NOT JSON",
+    "pg_catalog.\\\"json_array",
+    "pg_catalog.\\\"json_exists\\\"",
+    "pg_catalog.\\\"json_query\\\"",
+    "pg_catalog.\\\"json_scalar\\\"",
+    "pg_catalog.\\\"json_serialize\\\"",
+    "pg_catalog.\\\"json_value\\\"",
+    "_agg_strict\\\"",
+    "_agg_unique",
+    "\\\"jsonb_matches_schema\\\"",
+    "\\\"jsonb_populate_record_valid\\\"",
+    "cambium.jsonpath_query",
+];
+
+impl Ddl<'_> {
+    /// 55000 if an object needs a newer cluster version.
+    pub(super) fn check_cluster_version(&self, object: &Object) -> SqlResult<()> {
+        if self.planner.node.allows(Version::V16) {
+            return Ok(());
+        }
+        let has_unique_expression = match object {
+            Object::Relation(table) => table
+                .indexes
+                .iter()
+                .filter(|index| index.has_expressions())
+                .any(|index| {
+                    let owned = ConstraintKind::Unique { index: index.id };
+                    table.constraints.iter().any(|constraint| constraint.kind == owned)
+                }),
+            _ => false,
+        };
+        let text = object.json()?;
+        match has_unique_expression || SINCE_16.iter().any(|part| text.contains(part)) {
+            true => Err(SqlError::new(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "this definition needs cluster version 16",
+            )
+            .hint("Finish the upgrade.")),
+            false => Ok(()),
+        }
+    }
+}
