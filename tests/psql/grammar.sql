@@ -122,10 +122,7 @@ SELECT * FROM (SELECT 1);
 SELECT * FROM (VALUES (1));
 \echo :LAST_ERROR_SQLSTATE
 
--- Later syntax is a syntax error.
-SELECT 1 IS JSON;
-SELECT json_object('a': 1);
-SELECT json_array(1 RETURNING jsonb);
+-- Later syntax is a syntax error, apart from that of SQL/JSON.
 MERGE INTO t USING t u ON true WHEN MATCHED THEN DELETE RETURNING *;
 MERGE INTO t USING t u ON true WHEN NOT MATCHED BY SOURCE THEN DELETE;
 MERGE INTO t USING t u ON true WHEN NOT MATCHED BY TARGET THEN DO NOTHING;

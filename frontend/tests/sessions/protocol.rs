@@ -158,12 +158,15 @@ async fn only_superusers_make_all_nodes_flush() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn create_index_concurrently_says_that_writers_wait() {
+async fn create_index_concurrently_says_where_writers_wait() {
     let node = Node::start().await;
     let mut client = node.connect().await;
     assert_eq!(client.query("create table t (a int)").await, ["C CREATE TABLE", "Z I"]);
     let create = "create index concurrently on t (a)";
-    assert_eq!(client.query(create).await, ["N 00000", "C CREATE INDEX", "Z I"]);
+    assert_eq!(client.query(create).await, ["C CREATE INDEX", "Z I"]);
+    client.query("create table p (a int) partition by list (a)").await;
+    let partitioned = "create index concurrently on p (a)";
+    assert_eq!(client.query(partitioned).await, ["N 00000", "C CREATE INDEX", "Z I"]);
     assert_eq!(client.query("begin").await, ["C BEGIN", "Z T"]);
     assert_eq!(client.query(create).await, ["E 25001", "Z E"]);
 }

@@ -237,6 +237,9 @@ impl Ddl<'_> {
                     IndexSource::Column(at) => table.columns[usize::from(*at)].ty,
                     IndexSource::Expression(text) => self.expression_over(table, text, Purpose::Index)?.expr.ty,
                 };
+                if key.class.is_some_and(|class| class.facts().is_default) {
+                    key.class = Some(super::index_method::class_of(index.method, None, key.ty)?);
+                }
                 super::index_method::check_key(index.method, key)?;
             }
             self.check_index_immutable(table, index)?;

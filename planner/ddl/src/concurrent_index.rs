@@ -53,9 +53,13 @@ pub(super) struct Building {
 }
 
 impl Ddl<'_> {
-    /// Whether the build needs these stages. A temporary table has no other writers.
+    /// Whether the build needs these stages. A temporary table has no other writers, and an older node would use an index
+    /// that is being built.
     pub(super) fn is_concurrent(&self, create: &CreateIndex) -> bool {
-        let table = self.find_table(&create.table).ok().filter(|_| create.concurrently);
+        let table = self
+            .find_table(&create.table)
+            .ok()
+            .filter(|_| create.concurrently && self.planner.node.allows(txn::Version::V16));
         table.is_some_and(|table| {
             let schema = self.catalog().schemas.get(&table.schema);
             !table.is_partitioned() && schema.is_some_and(|schema| !schema.is_temporary())
@@ -187,7 +191,8 @@ impl Ddl<'_> {
             drop(rows);
             context.transaction.rollback().await;
             let Some(last) = keys.last() else { return Ok(()) };
-            from = Some([last.as_ref(), &[0]].concat().into());
+            from = storage::key::prefix_end(last).map(Key::from);
+            let is_last = from.is_none();
             let mut batches: Vec<&[Key]> = keys.chunks(BATCH_ROWS).collect();
             while let Some(batch) = batches.pop() {
                 match self.backfill_rows(building, batch).await {
@@ -199,6 +204,9 @@ impl Ddl<'_> {
                         batches.push(batch);
                     }
                 }
+            }
+            if is_last {
+                return Ok(());
             }
         }
     }

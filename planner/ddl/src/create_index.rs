@@ -127,7 +127,7 @@ impl Ddl<'_> {
         if !self.check_free(table.schema, &index.name, create.if_not_exists)? {
             return Ok(());
         }
-        if create.concurrently && table.is_partitioned() {
+        if create.concurrently && (table.is_partitioned() || !self.planner.node.allows(txn::Version::V16)) {
             let message = format!(
                 "writers of table \"{}\" wait until index \"{}\" is built",
                 table.name, index.name

@@ -73,6 +73,7 @@ impl Ddl<'_> {
             acl: Some(Acl::open_schema(owner)),
             comment: Some("standard public schema".into()),
             vector_extension: None,
+            vector_comment: None,
         };
         self.put(Object::Database(database))?;
         self.put(Object::Schema(public))?;
@@ -252,6 +253,7 @@ impl Ddl<'_> {
             acl: None,
             comment: None,
             vector_extension: None,
+            vector_comment: None,
         }))?;
         Ok(())
     }

@@ -515,6 +515,7 @@ impl Ddl<'_> {
                     if !doomed.iter().any(|other| other.age() == (home.id, 0)) {
                         self.put(Object::Schema(Schema {
                             vector_extension: None,
+                            vector_comment: None,
                             ..home.clone()
                         }))?;
                     }

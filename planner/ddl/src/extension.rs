@@ -88,6 +88,25 @@ impl Ddl<'_> {
         }))
     }
 
+    pub(super) fn comment_extension(&self, name: &str, vector_comment: Option<String>) -> SqlResult<()> {
+        if [EXTENSION_NAME, STATEMENTS_EXTENSION_NAME].contains(&name) {
+            return Err(SqlError::unsupported(format_args!("COMMENT ON EXTENSION {name}")));
+        }
+        let home = self.catalog().vector_schema(&*self.context.session);
+        let home = home.filter(|_| name == VECTOR_EXTENSION_NAME);
+        let home = home.ok_or_else(|| {
+            SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("extension \"{name}\" does not exist"),
+            )
+        })?;
+        self.check_owned(home.owner, "extension", name)?;
+        self.put(Object::Schema(Schema {
+            vector_comment,
+            ..home.clone()
+        }))
+    }
+
     pub(super) async fn drop_extensions(&self, names: &[ObjectName], if_exists: bool, cascade: bool) -> SqlResult<()> {
         let mut doomed = None;
         for name in names {

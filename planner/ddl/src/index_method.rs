@@ -23,7 +23,9 @@ pub(super) fn method_of(create: &CreateIndex, name: &str, has_vectors: bool) -> 
         "hash" => (Holder::HashIndex, IndexMethod::Btree),
         "gin" => (Holder::GinIndex, IndexMethod::Gin),
         "hnsw" if has_vectors => {
-            let (m, ef_construction) = (parameter("m", 16), parameter("ef_construction", 64));
+            let (m, ef_construction) = IndexMethod::HNSW_DEFAULTS
+                .map(|(name, default)| parameter(name, default))
+                .into();
             (Holder::HnswIndex, IndexMethod::Hnsw { m, ef_construction })
         }
         "hnsw" => {

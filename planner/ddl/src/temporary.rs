@@ -69,6 +69,7 @@ impl Ddl<'_> {
             acl: None,
             comment: None,
             vector_extension: None,
+            vector_comment: None,
         };
         self.put(Object::Schema(schema.clone()))?;
         Ok((schema, relation))

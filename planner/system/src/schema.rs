@@ -294,6 +294,8 @@ pub(crate) fn comments<'a>(context: &'a SystemContext<'_>) -> Vec<(u32, &'static
                 .as_deref()
                 .map(|comment| (schema.id, "pg_namespace", 0, comment)),
         );
+        let extension = schema.vector_extension.zip(schema.vector_comment.as_deref());
+        comments.extend(extension.map(|(id, comment)| (id, "pg_extension", 0, comment)));
     }
     let routines = context
         .catalog

@@ -76,9 +76,9 @@ async fn write(port: u16, seed: u64, race: Arc<Race>) -> Result<()> {
                     .await
                     .map_err(|error| error.as_db_error().cloned())
                 {
-                    Ok(()) => drop(race.committed.fetch_add(1, Ordering::Relaxed)),
+                    Ok(()) => _ = race.committed.fetch_add(1, Ordering::Relaxed),
                     Err(Some(error)) if error.code().code().starts_with("23") => {
-                        drop(race.refused.fetch_add(1, Ordering::Relaxed))
+                        _ = race.refused.fetch_add(1, Ordering::Relaxed)
                     }
                     Err(Some(error)) => ensure!(
                         matches!(&error.code().code()[..2], "40" | "57" | "08"),

@@ -16,8 +16,8 @@ use crate::ledger::eventually;
 type Level = (i32, u32);
 
 const OLD: Level = (13, 8);
-const PREVIOUS: Level = (14, 9);
-const NEW: Level = (15, 10);
+const PREVIOUS: Level = (15, 10);
+const NEW: Level = (16, 11);
 
 /// What a node is started as.
 #[derive(Clone, Copy)]
@@ -95,8 +95,8 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     let mut cluster = Cluster::empty()?;
     cluster.options = vec!["--shards".into(), shards.into()];
     let (old, last) = match previous {
-        Release::Binary(_) => (PREVIOUS, "14/13/14"),
-        Release::Current | Release::Held => (OLD, "13/13/15"),
+        Release::Binary(_) => (PREVIOUS, "15/13/15"),
+        Release::Current | Release::Held => (OLD, "13/13/16"),
     };
     // Each version admits the other.
     add(&mut cluster, previous, None).await?;
@@ -117,7 +117,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     }
     eventually(async || {
         let found = versions(&cluster, 1).await?;
-        let new = format!("{}/13/15", old.0);
+        let new = format!("{}/13/16", old.0);
         ensure!(found == [&new, &new, last], "{found:?}");
         Ok(())
     })
@@ -134,7 +134,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     for node in 1..=3 {
         eventually(async || {
             let found = versions(&cluster, node).await?;
-            ensure!(found == ["15/13/15"; 3], "{found:?}");
+            ensure!(found == ["16/13/16"; 3], "{found:?}");
             is_at(&cluster, node, NEW).await
         })
         .await?;
@@ -149,7 +149,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     cluster.finish().await
 }
 
-/// An older node would misplace the rows of a shard key, and drop the statistics of paths.
+/// An older node would misplace the rows of a shard key, drop the statistics of paths, and misread the newer definitions.
 async fn stores_nothing_new(cluster: &Cluster, node: usize) -> Result<()> {
     let client = cluster.connect(node).await?;
     let table = r#"CREATE TABLE gated AS SELECT 1 AS id, '{"a": 1}'::jsonb AS doc; ANALYZE gated"#;
@@ -161,8 +161,24 @@ async fn stores_nothing_new(cluster: &Cluster, node: usize) -> Result<()> {
             .len()
             == 2
     );
-    let refused = client.batch_execute("ALTER TABLE gated SET (shard_key = id)").await;
-    ensure!(refused.is_err_and(|error| error.code().is_some_and(|code| code.code() == "55000")));
+    client.batch_execute("CREATE INDEX CONCURRENTLY ON gated (id)").await?;
+    for statement in [
+        "ALTER TABLE gated SET (shard_key = id)",
+        "CREATE INDEX ON gated USING gin (doc)",
+        "ALTER TABLE gated ADD UNIQUE ((doc->>'a'))",
+        "CREATE TABLE child (id int UNIQUE, doc jsonb, FOREIGN KEY ((doc->>'a')) REFERENCES child (id))",
+        "ALTER TABLE gated ADD CHECK (doc IS JSON)",
+        "ALTER TABLE gated ADD CHECK (jsonb_matches_schema('{}', doc))",
+        "CREATE VIEW shown AS SELECT JSON_VALUE(doc, '$.a') FROM gated",
+        "CREATE VIEW shown AS SELECT JSON_OBJECT('a': 1)",
+        "CREATE EXTENSION vector",
+    ] {
+        let refused = client.batch_execute(statement).await;
+        ensure!(
+            refused.is_err_and(|error| error.code().is_some_and(|code| code.code() == "55000")),
+            "{statement}"
+        );
+    }
     Ok(())
 }
 
@@ -184,8 +200,8 @@ fn refuses_a_backup(cluster: &Cluster, node: usize) -> Result<()> {
 
 async fn refuses_the_previous_release(cluster: &mut Cluster, previous: Release<'_>) -> Result<()> {
     let (at_joining, at_restart) = match previous {
-        Release::Binary(_) => ("upgraded to version 15", "of a newer version"),
-        Release::Current | Release::Held => ("upgraded to version 15", "cannot go back to version 13"),
+        Release::Binary(_) => ("upgraded to version 16", "of a newer version"),
+        Release::Current | Release::Held => ("upgraded to version 16", "cannot go back to version 13"),
     };
     let late = cluster.add(&[])?;
     install(cluster, late, previous, Some(1));
@@ -225,7 +241,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
         .output()?;
     let listed = String::from_utf8(listed.stdout)?;
     let words: Vec<&str> = listed.split_whitespace().collect();
-    ensure!(words.ends_with(&["13", "15", "13"]), "{listed}");
+    ensure!(words.ends_with(&["13", "16", "13"]), "{listed}");
     let query = "SELECT held_version FROM cambium.nodes";
     ensure!(
         cluster
@@ -240,7 +256,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
 
     start(&mut cluster, node, Release::Current).await?;
     eventually(async || {
-        ensure!(versions(&cluster, node).await? == ["15/13/15"]);
+        ensure!(versions(&cluster, node).await? == ["16/13/16"]);
         Ok(())
     })
     .await?;
@@ -249,7 +265,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
     for version in ["12", "16"] {
         cluster.set_options(node, &["--hold-version", version]);
         let said = cluster.refused(node).await?;
-        ensure!(said.contains("13..=15"), "{said}");
+        ensure!(said.contains("13..=16"), "{said}");
     }
     cluster.finish().await
 }

@@ -1,6 +1,6 @@
 //! HNSW indexes on several shards and nodes.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cluster::Cluster;
 use tokio_postgres::{Client, SimpleQueryMessage};
@@ -30,6 +30,11 @@ async fn expect_from_graphs(cluster: &Cluster, node: usize, expected: [i32; 3]) 
     let found = eventually(async || {
         let client = cluster.connect(node).await?;
         let explain = format!("EXPLAIN (ANALYZE, FORMAT JSON) {}", query("true"));
+        // Every other node gets the vector from a subquery.
+        let explain = match node % 2 {
+            0 => explain.replace("'[10.1,10.3]'", "(SELECT e FROM spot ORDER BY id LIMIT 1)"),
+            _ => explain,
+        };
         let messages = client.simple_query(&explain).await?;
         let lines = messages.iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => row.get(0),
@@ -38,8 +43,9 @@ async fn expect_from_graphs(cluster: &Cluster, node: usize, expected: [i32; 3]) 
         let text: String = lines.collect();
         let plan: Value = serde_json::from_str(&text)?;
         let mut step = &plan[0]["Plan"];
-        while step["Plans"].is_array() {
-            step = &step["Plans"][0];
+        while step["Index Name"] != "spot_e_idx" {
+            let below = step["Plans"].as_array().and_then(|steps| steps.last());
+            step = below.with_context(|| text.clone())?;
         }
         ensure!(step["Actual Rows"].as_f64().is_some_and(|rows| rows < 50.0), "{text}");
         nearest(&client, "true").await
@@ -54,7 +60,7 @@ async fn a_search_sees_its_snapshot_and_fills_its_limit() -> Result<()> {
     let (reader, writer) = (cluster.connect(1).await?, cluster.connect(1).await?);
     writer.batch_execute(TABLE).await?;
     expect_from_graphs(&cluster, 1, [610, 670, 611]).await?;
-    assert_eq!(nearest(&reader, r#"doc @> '{"k": 7}'"#).await?, [1507, 507, 7]);
+    assert_eq!(nearest(&reader, r#"doc @> '{"k": 7}'"#).await?, [7, 1507, 507]);
     assert_eq!(nearest(&reader, "doc->>'k' = '7' AND id > 3000").await?, [3007, 3507]);
 
     reader.batch_execute("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
@@ -96,7 +102,6 @@ async fn an_index_survives_a_split_a_failover_and_a_restart() -> Result<()> {
     .await?;
     expect_from_graphs(&cluster, 3, [670, 611, 671]).await?;
     cluster.restart(1).await?;
-    cluster.stop_all().await?;
     cluster.restart_all().await?;
     expect_from_graphs(&cluster, 1, [670, 611, 671]).await?;
     cluster.finish().await

@@ -64,11 +64,15 @@ pub fn restore(data: &Path, mut meta: MetaState, layout: &Layout, state: State<'
         ..NodeConfig::default()
     })?;
     assert!(engine.shards()?.is_empty(), "the directory is new");
-    if layout.row_format >= consensus::Version::V15.format() {
+    let versions = [consensus::Version::V16, consensus::Version::V15];
+    if let Some(needed) = versions
+        .into_iter()
+        .find(|version| layout.row_format >= version.format())
+    {
         // Older binaries and held nodes must refuse the directory.
         let version = consensus::ClusterVersion::load(&engine, None);
         version
-            .and_then(|version| version.activate(consensus::Version::V15))
+            .and_then(|version| version.activate(needed))
             .map_err(crate::replica::from_consensus)?;
     }
     let at = state.timestamp();

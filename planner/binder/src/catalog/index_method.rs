@@ -24,6 +24,9 @@ pub enum IndexMethod {
 }
 
 impl IndexMethod {
+    /// The parameters of an HNSW index, with their defaults.
+    pub const HNSW_DEFAULTS: [(&str, u16); 2] = [("m", 16), ("ef_construction", 64)];
+
     /// `pg_am.amname`
     pub fn name(self) -> &'static str {
         match self {

@@ -181,6 +181,9 @@ pub struct Schema {
     /// `pg_extension.oid` of the extension `vector`, if it was created in this schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vector_extension: Option<u32>,
+    /// The comment on that extension.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vector_comment: Option<String>,
 }
 
 impl Schema {

@@ -97,7 +97,14 @@ pub fn index(
         text.push_str(" NULLS NOT DISTINCT");
     }
     if let crate::catalog::IndexMethod::Hnsw { m, ef_construction } = index.method {
-        let _ = write!(text, " WITH (m='{m}', ef_construction='{ef_construction}')");
+        let parameters = crate::catalog::IndexMethod::HNSW_DEFAULTS
+            .into_iter()
+            .zip([m, ef_construction]);
+        let set = parameters.filter(|((_, default), value)| value != default);
+        let set: Vec<String> = set.map(|((name, _), value)| format!("{name}='{value}'")).collect();
+        if !set.is_empty() {
+            let _ = write!(text, " WITH ({})", set.join(", "));
+        }
     }
     if let Some(predicate) = &index.predicate {
         let predicate = expression::over(

@@ -155,6 +155,7 @@ pub fn bootstrap(transaction: &Transaction) -> SqlResult<()> {
             acl: Some(Acl::open_schema(BOOTSTRAP_ROLE)),
             comment: Some("standard public schema".into()),
             vector_extension: None,
+            vector_comment: None,
         };
         put(transaction, &Object::Schema(schema))?;
     }
@@ -304,6 +305,7 @@ static SYSTEM: LazyLock<Catalog> = LazyLock::new(|| {
                 acl: Some(Acl::open_schema(BOOTSTRAP_ROLE)),
                 comment: None,
                 vector_extension: None,
+                vector_comment: None,
             },
         );
     }

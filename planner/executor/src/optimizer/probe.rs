@@ -3,7 +3,9 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use storage::Datum;
+use storage::{Datum, JsonRef};
+
+use super::selectivity::EQUAL;
 
 use super::comparisons::Prefix;
 use super::distribution::Distribution;
@@ -63,7 +65,8 @@ pub(crate) struct Containment {
 }
 
 impl Containment {
-    /// The share of rows that have the document's values at all analyzed paths; `None` if it has no such path.
+    /// The share of rows that have the document's values; `None` if it has no analyzed path. Its other values, such as those in
+    /// arrays, count as one more equality.
     pub(crate) fn share(&self, context: &EvalContext<'_>) -> Option<f64> {
         let Datum::Jsonb(document) = self.document.eval(&[], context).ok()? else {
             return None;
@@ -72,8 +75,23 @@ impl Containment {
             let wanted = values.comparable(Datum::Jsonb(document.path(steps)?))?;
             Some(values.equal(&wanted))
         });
-        shares.reduce(|all, one| all * one)
+        let shares: Vec<f64> = shares.collect();
+        let unknown = if scalar_count(document.view()) > shares.len() {
+            EQUAL
+        } else {
+            1.0
+        };
+        (!shares.is_empty()).then(|| unknown * shares.iter().product::<f64>())
     }
+}
+
+fn scalar_count(document: JsonRef<'_>) -> usize {
+    let (mut count, mut open) = (0, vec![document]);
+    while let Some(value) = open.pop() {
+        count += usize::from(value.is_scalar());
+        open.extend(value.elements().chain(value.members().map(|(_, member)| member)));
+    }
+    count
 }
 
 /// Something that depends on parameters and may decide the plan.

@@ -12,7 +12,7 @@ use crate::bound::{Comparison, Expr, ExprKind};
 use crate::eval::Program;
 
 // Shares of conditions that no statistics describe.
-const EQUAL: f64 = 0.01;
+pub(super) const EQUAL: f64 = 0.01;
 const LIST: f64 = 0.05;
 const BOUND: f64 = 0.33;
 const OTHER: f64 = 0.5;

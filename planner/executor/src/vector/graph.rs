@@ -43,6 +43,7 @@ struct State {
     keys: AHashMap<Label, Key>,
     next_label: Label,
     key_bytes: usize,
+    removed_count: usize,
     /// The rows whose vectors changed last, with the timestamps.
     recent: VecDeque<(Key, u64)>,
     /// `recent` has all changes after this timestamp.
@@ -72,7 +73,7 @@ impl Graph {
 
     /// Whether [`Self::read_table`] must run before it can answer.
     pub(super) fn is_stale(&self) -> bool {
-        self.feed.pending(0).is_none() || self.state.read().is_none()
+        self.feed.pending(0).is_none() || self.state.read().as_ref().is_none_or(State::is_worn)
     }
 
     /// The nearest keys; `None` if it cannot answer for this snapshot.
@@ -119,6 +120,15 @@ impl Graph {
                 unseen.remove(&key);
                 state.replace(&self.definition, key, Some(value), &mut additions)?;
             }
+            if next.is_none() {
+                for key in unseen.drain() {
+                    state.replace(&self.definition, key, None, &mut Vec::new())?;
+                }
+            }
+            if state.is_worn() {
+                (state, unseen, from) = (State::new(&self.definition)?, AHashSet::new(), None);
+                continue;
+            }
             state.link(&self.definition, &additions)?;
             from = next;
             match from {
@@ -126,9 +136,6 @@ impl Graph {
                 None => break,
                 Some(_) => {}
             }
-        }
-        for key in unseen {
-            state.replace(&self.definition, key, None, &mut Vec::new())?;
         }
         (state.recent, state.horizon) = (VecDeque::new(), horizon);
         *self.state.write() = Some(state);
@@ -185,10 +192,16 @@ impl State {
             keys: AHashMap::new(),
             next_label: 0,
             key_bytes: 0,
+            removed_count: 0,
             recent: VecDeque::new(),
             horizon: u64::MAX,
             memory: Grant::new(Purpose::Indexes),
         })
+    }
+
+    /// The library reuses the place of a removed vector without repairing the links to it, so recall falls with each removal.
+    fn is_worn(&self) -> bool {
+        self.removed_count > self.keys.len() / 2
     }
 
     /// Gives a row another value, `None` if it is gone. Says whether that changes the graph.
@@ -211,6 +224,7 @@ impl State {
         if let Some((label, _)) = self.labels.remove(&key) {
             self.keys.remove(&label);
             self.key_bytes -= key.len();
+            self.removed_count += 1;
             self.links.remove(label).map_err(failed)?;
         }
         if let Some((elements, hash)) = new {

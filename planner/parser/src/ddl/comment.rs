@@ -32,6 +32,7 @@ pub enum CommentTarget {
     Schema(Ident),
     Database(Ident),
     Role(Ident),
+    Extension(Ident),
 }
 
 impl Reader<'_, '_> {
@@ -72,6 +73,8 @@ impl Reader<'_, '_> {
             CommentTarget::Database(self.ident()?)
         } else if self.eat("role") {
             CommentTarget::Role(self.ident()?)
+        } else if self.eat("extension") {
+            CommentTarget::Extension(self.ident()?)
         } else {
             return self.unsupported_object("COMMENT ON");
         })

@@ -131,7 +131,8 @@ pub(super) fn end(tokens: &[TokenWithSpan], stops: impl Fn(&[TokenWithSpan]) -> 
         }
         let predicate = predicate_size(&tokens[at..]);
         let is_field = at > 0 && tokens[at - 1].token == Token::Period;
-        follows_operand = predicate > 0 || is_field || can_end_operand(&token.token);
+        let is_order = at > 0 && begins(&tokens[at - 1..], "order by");
+        follows_operand = predicate > 0 || is_field || !is_order && can_end_operand(&token.token);
         at += predicate.max(1);
     }
     tokens.len()
@@ -141,7 +142,7 @@ fn can_end_operand(token: &Token) -> bool {
     match (token, word(token)) {
         (_, Some("null" | "true" | "false" | "end" | "isnull" | "notnull" | "user" | "asc" | "desc")) => true,
         (_, Some("session_user" | "localtime" | "localtimestamp")) => true,
-        (_, Some("like" | "ilike" | "is" | "by")) => false,
+        (_, Some("like" | "ilike" | "is")) => false,
         (_, Some(word)) => word.starts_with("current_") || !keywords::is_reserved(word),
         (Token::Comma | Token::Period | Token::Colon | Token::DoubleColon, _) => false,
         (other, None) => crate::forms::operator_name(other).is_none(),

@@ -59,11 +59,11 @@ fn keywords_of_later_versions_are_names() {
 }
 
 #[test]
-fn clauses_of_later_versions_are_syntax_errors() {
+fn later_clauses_other_than_sql_json_are_syntax_errors() {
     let merge = "MERGE INTO t USING u ON true WHEN";
     for (text, expected) in [
-        ("SELECT a IS JSON".to_owned(), Some("JSON")),
-        ("SELECT json_object('a': 1)".to_owned(), Some(": 1)")),
+        ("SELECT a IS JSON".to_owned(), None),
+        ("SELECT json_object('a': 1)".to_owned(), None),
         (format!("{merge} MATCHED THEN DELETE RETURNING *"), Some("RETURNING *")),
         (
             format!("{merge} NOT MATCHED BY SOURCE THEN DELETE"),

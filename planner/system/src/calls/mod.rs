@@ -359,7 +359,16 @@ impl Calls<'_> {
         };
         let of_routine = || self.catalog.routines.get(&id)?.comment.as_ref();
         let of_type = || self.catalog.types.get(&id)?.comment.as_ref();
+        let of_extension = || {
+            self.catalog
+                .schemas
+                .values()
+                .find(|home| home.vector_extension == Some(id))?
+                .vector_comment
+                .as_ref()
+        };
         let found = None
+            .or_else(|| of_extension().filter(|_| in_class("pg_extension")))
             .or_else(|| of_routine().filter(|_| in_class("pg_proc")))
             .or_else(|| of_type().filter(|_| in_class("pg_type")))
             .or_else(|| of_relation().filter(|_| in_class("pg_class")))

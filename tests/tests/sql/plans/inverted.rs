@@ -13,7 +13,7 @@ async fn every_operator_reads_few_rows_and_a_common_value_the_table() -> Result<
     let client = server.connect().await?;
     let table = "CREATE TABLE t (id int PRIMARY KEY, doc jsonb, tags int[]);
         INSERT INTO t SELECT n, jsonb_build_object('all', true, 'k' || n, 0, 'in', jsonb_build_array(jsonb_build_object('n', n))),
-            ARRAY[n, -n] FROM generate_series(1, 4000) n;
+            ARRAY[n, -n] FROM generate_series(1, 10000) n;
         CREATE INDEX ON t USING gin (doc); CREATE INDEX ON t USING gin (tags)";
     client.batch_execute(table).await?;
     for prepare in ["", "ANALYZE t"] {

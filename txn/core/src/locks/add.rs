@@ -80,8 +80,12 @@ impl Sum {
         }
     }
 
-    /// Whether a value stays within limits whichever of the increments happen.
-    fn fits(&self, value: &Numeric, min: Option<&Numeric>, max: Option<&Numeric>) -> bool {
+    /// Whether a value stays within limits whichever of the increments happen. A time stamp adds nothing and has no limits, so it
+    /// needs no number.
+    fn fits(&self, value: Option<&Numeric>, min: Option<&Numeric>, max: Option<&Numeric>) -> bool {
+        let Some(value) = value else {
+            return self.rises.is_zero() && self.falls.is_zero() && min.is_none() && max.is_none();
+        };
         let (Ok(high), Ok(low)) = (value.add(&self.rises), value.add(&self.falls)) else {
             return false;
         };
@@ -105,7 +109,6 @@ impl Adds {
         wanted: impl IntoIterator<Item = &'a AddIncrement>,
         value: Option<&Numeric>,
     ) -> bool {
-        let Some(value) = value else { return false };
         let mut sum = self.sums.get(&node).cloned().unwrap_or_default();
         for add in wanted {
             match sum.plus(&Sum::of(&add.by)) {
@@ -121,13 +124,12 @@ impl Adds {
         let Some(record) = self.records.get(&hold) else {
             return true;
         };
-        let total = record.total();
-        value.is_some_and(|value| total.fits(value, record.min.as_ref(), record.max.as_ref()))
+        record.total().fits(value, record.min.as_ref(), record.max.as_ref())
     }
 
     /// Whether a ceded record may be held again beside what is held at its node.
     pub(super) fn fits_again(&self, hold: HoldId, node: NodeId, value: Option<&Numeric>) -> bool {
-        let (Some(record), Some(value)) = (self.records.get(&hold), value) else {
+        let Some(record) = self.records.get(&hold) else {
             return false;
         };
         let sum = self.sums.get(&node).cloned().unwrap_or_default().plus(&record.total());

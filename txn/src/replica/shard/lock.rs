@@ -82,10 +82,6 @@ fn number_at(datum: &Datum, path: &Path) -> Option<Numeric> {
         Datum::Int4(value) if path.steps.is_empty() => Some(Numeric::from_i64(i64::from(*value))),
         Datum::Int8(value) if path.steps.is_empty() => Some(Numeric::from_i64(*value)),
         Datum::Numeric(value) if path.steps.is_empty() => Some(value.clone()),
-        // A time stamp adds nothing and has no bounds. Who adds to NULL finds that out when it reads the row, and takes X.
-        Datum::Timestamp(_) | Datum::TimestampTz(_) | Datum::Null if path.steps.is_empty() => {
-            Some(Numeric::from_i64(0))
-        }
         _ => None,
     }
 }

@@ -45,6 +45,15 @@ impl Builder<'_> {
         (!values.is_empty()).then_some(Hoisted { conjuncts, values })
     }
 
+    /// Takes out a subquery that gives the vector whose neighbours are searched for.
+    pub(super) fn hoist_vector(&mut self, conjuncts: &[Expr]) -> Option<Hoisted> {
+        let query = &mut self.nearest.as_mut().filter(|demand| runs_query(&demand.query))?.query;
+        Some(Hoisted {
+            conjuncts: conjuncts.to_vec(),
+            values: vec![replace_by_column(query)],
+        })
+    }
+
     /// Compiles a scan behind the values that were taken out of it.
     pub(super) fn hoisted_scan(
         &mut self,
@@ -93,14 +102,19 @@ fn hoist_value(conjunct: &Expr, scan: &Scan) -> Option<(Expr, (ColumnId, Expr))>
     if names_scan(value, scan) || !is_computed_once(value) {
         return None;
     }
+    let value = replace_by_column(value);
+    Some((conjunct, value))
+}
+
+/// Puts a new column in the place of a value, and returns both.
+fn replace_by_column(value: &mut Expr) -> (ColumnId, Expr) {
     let id = next_planned_column();
     let column = Expr {
         kind: ExprKind::Column(id),
         ty: value.ty,
         position: value.position,
     };
-    let value = std::mem::replace(value, column);
-    Some((conjunct, (id, value)))
+    (id, std::mem::replace(value, column))
 }
 
 /// Whether a value is the same for all rows. A subquery without outer columns runs once, even if it is volatile.

@@ -1,7 +1,7 @@
 //! `ORDER BY column <-> vector LIMIT n`, which lets a scan leave out all but the nearest rows of an HNSW index.
 
 use super::Builder;
-use super::conditions::is_known;
+use super::conditions::{is_known, names_scan};
 use super::index_use::value_program;
 use super::keys::IndexView;
 use crate::SqlResult;
@@ -22,7 +22,7 @@ const MEASURED_ROWS_MAX: f64 = 2000.0;
 pub(super) struct Demand {
     class: OperatorClass,
     column: Expr,
-    query: Expr,
+    pub(super) query: Expr,
     counts: Vec<Expr>,
 }
 
@@ -54,7 +54,7 @@ impl Builder<'_> {
         let (scan, conjuncts) = filtered_scan(input)?;
         let (column, query) = [(left, right), (right, left)]
             .into_iter()
-            .find(|(_, query)| is_known(query, scan))?;
+            .find(|(_, query)| !query.is_volatile() && !names_scan(query, scan))?;
         let counts: Vec<Expr> = [limit].into_iter().chain(offset).cloned().collect();
         let has_index = scan
             .table

@@ -65,7 +65,7 @@ fn wanted(width: usize, slots: &[usize], filter: &[Program]) -> Arc<[u16]> {
 
 impl Builder<'_> {
     pub(super) fn scan(&mut self, scan: &Scan, conjuncts: &[Expr], needed: &Needed, scope: &mut OuterScope) -> Built {
-        match self.hoist(scan, conjuncts) {
+        match self.hoist(scan, conjuncts).or_else(|| self.hoist_vector(conjuncts)) {
             Some(hoisted) => self.hoisted_scan(scan, &hoisted, needed, scope),
             None => self.scan_as_written(scan, conjuncts, needed, scope),
         }
