@@ -289,7 +289,7 @@ impl Planner {
                 ddl::run(&self.executor, context, parsed, command, &prepared.parameters),
             ),
             Plan::Explain(explain) => async move {
-                let lines = explain.depth().poll(explain.run(self, context)).await?;
+                let lines = Box::pin(explain.depth().poll(explain.run(self, context))).await?;
                 Ok(Execution::Rows {
                     columns: prepared.columns.clone().unwrap_or_default(),
                     rows: futures::stream::iter([Ok(lines)]).boxed(),
