@@ -262,7 +262,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
     .await?;
     ensure!(format_of(&cluster.data(node))? == NEW.1);
     cluster.stop(node).await?;
-    for version in ["12", "16"] {
+    for version in ["12", "17"] {
         cluster.set_options(node, &["--hold-version", version]);
         let said = cluster.refused(node).await?;
         ensure!(said.contains("13..=16"), "{said}");
