@@ -246,6 +246,37 @@ async fn a_split_goes_on_after_a_crash_at_any_step() {
     }
 }
 
+/// Otherwise the Cut would copy it while all transactions wait.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_commit_that_a_split_waited_for_is_copied_before_the_cut() {
+    let fixture = Fixture::new().await;
+    place_indexes(&fixture.node);
+    fill(&fixture.node).await;
+    let placement = &fixture.node.inner.placement;
+    let all = (0..).map(|number| format!("new{number}"));
+    let added: Vec<String> = all
+        .filter(|name| placement.row(TABLE, &key(name)) == 3)
+        .take(25_000)
+        .collect();
+    let transaction = fixture.begin();
+    transaction.begin_statement(true).await.unwrap();
+    for name in &added {
+        lock_row(&transaction, name, Mode::Exclusive).await.unwrap();
+        transaction
+            .write(TABLE, &key(name), RowWrite::Put(row(name, 0)))
+            .unwrap();
+    }
+    let shard = fixture.node.inner.local_leader(3).unwrap();
+    fixture.node.split_shard(3).await.unwrap();
+    while !shard.facts.copies.is_ready() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    transaction.commit().await.unwrap();
+    wait_for_shards(&fixture.node, 5).await;
+    assert!(!shard.facts.copies.was_behind_at_cut.load(Ordering::Acquire));
+    assert_eq!(rows(&fixture.begin()).await.unwrap().len(), COUNT + added.len());
+}
+
 /// Its coordinator hangs after the first Prepare: nobody knows whether it will commit until its shards have asked.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_split_waits_for_the_decision_of_what_was_prepared() {

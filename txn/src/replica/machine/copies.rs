@@ -33,6 +33,8 @@ use crate::routing::division::{DATA, Division, IndexPlace};
 const FILE_BYTES_MAX: u64 = 64 << 20;
 /// Copying so many keys holds up nobody.
 const FEW_KEYS: usize = 1000;
+/// With more keys left to copy, a cut would hold up the shard's transactions for long.
+const BACKLOG_KEYS_MAX: usize = 20_000;
 /// Time between two looks at what was written.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Pause after copying has failed.
@@ -57,6 +59,8 @@ pub(super) fn keys_max() -> usize {
 pub(crate) struct Copies {
     running: Mutex<Option<Running>>,
     is_on: AtomicBool,
+    #[cfg(test)]
+    pub(crate) was_behind_at_cut: AtomicBool,
 }
 
 struct Running {
@@ -71,6 +75,8 @@ struct Shared {
     /// Keys, without timestamp, written since the copy began. More than [`keys_max`] stand for any keys.
     written: Mutex<HashSet<Bytes>>,
     is_ready: AtomicBool,
+    /// A large commit is not copied yet. Changed under the lock of `written`, unless copying has failed.
+    is_behind: AtomicBool,
     order: AtomicU8,
     /// Bytes and keys of the family when the copy began, roughly, and how many keys were copied.
     total_bytes: AtomicU64,
@@ -114,7 +120,13 @@ impl Copies {
         let running = self.running.lock();
         running
             .as_ref()
-            .is_some_and(|running| running.shared.is_ready.load(Ordering::Acquire))
+            .is_some_and(|running| running.shared.is_ready.load(Ordering::Acquire) && !running.shared.is_behind())
+    }
+
+    /// Whether a large commit has still to be copied.
+    pub(crate) fn is_behind(&self) -> bool {
+        let running = self.running.lock();
+        running.as_ref().is_some_and(|running| running.shared.is_behind())
     }
 
     /// How much of the shard its halves have, roughly; `None` while they are not being made.
@@ -132,6 +144,9 @@ impl Copies {
                     break;
                 }
                 written.insert(key);
+            }
+            if written.len() > BACKLOG_KEYS_MAX.min(keys_max) {
+                running.shared.is_behind.store(true, Ordering::Release);
             }
         }
     }
@@ -152,6 +167,8 @@ impl Copies {
     }
 
     fn make(&self, engine: &Engine, family: &Family, division: &Division) -> Result<(), EngineError> {
+        #[cfg(test)]
+        self.was_behind_at_cut.store(self.is_behind(), Ordering::Release);
         self.is_on.store(false, Ordering::Release);
         let running = self.running.lock().take();
         let mut copied = running.and_then(|running| {
@@ -194,6 +211,10 @@ impl Running {
 }
 
 impl Shared {
+    fn is_behind(&self) -> bool {
+        self.is_behind.load(Ordering::Acquire)
+    }
+
     /// A copy of the whole family begins.
     fn begin(&self, family: &Family) {
         self.is_ready.store(false, Ordering::Release);
@@ -251,6 +272,7 @@ fn copy(engine: &Engine, division: &Division, shared: &Shared, mut view: View) -
                 // Otherwise it is dropped when the directory is opened.
                 let _ = abandon(engine, &halves);
                 // The cut copies by itself.
+                shared.is_behind.store(false, Ordering::Release);
                 if shared.order.load(Ordering::Acquire) != GO_ON {
                     return Err(error);
                 }
@@ -302,6 +324,10 @@ fn fill(
             return Ok(true);
         }
         if written.len() <= FEW_KEYS {
+            let backlog = shared.written.lock();
+            let is_behind = backlog.len() > BACKLOG_KEYS_MAX.min(keys_max());
+            shared.is_behind.store(is_behind, Ordering::Release);
+            drop(backlog);
             shared.is_ready.store(true, Ordering::Release);
             std::thread::park_timeout(PAUSE);
         }

@@ -64,6 +64,10 @@ impl Shard {
         if self.is_cut() {
             return Ok(());
         }
+        // The drain may have waited for a bulk load. The Cut would copy all of it while everybody waits.
+        if self.facts.copies.is_behind() {
+            return Err(TxnError::serialization("a large commit is still being copied").into());
+        }
         let proposed = async {
             // Read now: an index that was made by a commit that this shard took part in is among them.
             let division = node.divide(split).await?;
