@@ -3,8 +3,8 @@
 //! It is not argued but shown: the statement is bound as written, and bound again with parameters; if the second tree with
 //! the literals' values put in is the first one, and every parameter stands where its value decides nothing but a value
 //! (an operand of a comparison, a row to insert, …), then any literals of the same kinds in the same places give that tree.
-//! A literal that fails the test stays part of the key: positions in ORDER BY, type modifiers, JSON paths, constants that
-//! PostgreSQL folds when it plans.
+//! A literal that fails the test stays part of the key: positions in ORDER BY, type modifiers, paths that are read, constants
+//! that PostgreSQL folds when it plans.
 
 use smallvec::SmallVec;
 use storage::Datum;
@@ -218,7 +218,9 @@ fn expr_is_safe(expr: &Expr, is_allowed: bool, fits: &mut Vec<Fit>) -> bool {
             // What is constant as a whole PostgreSQL computes when it plans, and raises its errors then.
             let is_operand = is_operator(function) && args.iter().any(|other| !is_constant(other));
             let is_value = matches!((function.name, at), ("jsonb_set" | "jsonb_subscript_set", 2));
-            expr_is_safe(arg, is_operand || is_value, fits)
+            // Locks are derived from the path when the statement runs.
+            let is_path = (function.name, at) == ("jsonb_set", 1) && !is_constant(&args[0]);
+            expr_is_safe(arg, is_operand || is_value || is_path, fits)
         }),
         _ => {
             let mut is_safe = true;
@@ -230,7 +232,7 @@ fn expr_is_safe(expr: &Expr, is_allowed: bool, fits: &mut Vec<Fit>) -> bool {
 
 /// Comparisons, the operators of GIN and HNSW indexes, and arithmetic that PostgreSQL would not fold with a column beside it.
 fn is_operator(function: &Function) -> bool {
-    const ARITHMETIC: [&str; 24] = [
+    const ARITHMETIC: [&str; 25] = [
         "int2pl",
         "int2mi",
         "int4pl",
@@ -255,6 +257,7 @@ fn is_operator(function: &Function) -> bool {
         "float8mi",
         "float8mul",
         "textcat",
+        "jsonb_concat",
     ];
     let is_search = planner_executor::inverted::Test::of(function, true).is_some()
         || planner_executor::vector::class_of(function).is_some();

@@ -456,3 +456,35 @@ async fn a_lifted_label_is_read_by_the_newest_catalog() -> Result<()> {
     assert!(ask(&idle, &count("s")).await.starts_with("22P02"));
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn written_paths_and_appended_values_share_a_plan() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start(&directory.path().join("data"))?;
+    let (client, watcher) = (server.connect().await?, server.connect().await?);
+    let setup = r#"CREATE TABLE t (k int PRIMARY KEY, d jsonb); CREATE UNIQUE INDEX ON t ((d->>'m7'));
+        INSERT INTO t VALUES (1, '{"log": []}'), (2, '{"log": []}')"#;
+    client.batch_execute(setup).await?;
+    for _ in 0..4 {
+        counts(&watcher).await?;
+    }
+    let set = |k: i32, n: i32| format!("UPDATE t SET d = jsonb_set(d, '{{m{n}}}', '{n}') WHERE k = {k}");
+    let found = hits(&watcher, async {
+        for n in 1..=10 {
+            assert_eq!(ask(&client, &set(1, n)).await, "#1");
+            let append = format!("UPDATE t SET d = jsonb_set(d, '{{log}}', d->'log' || '{n}') WHERE k = 1");
+            assert_eq!(ask(&client, &append).await, "#1");
+        }
+    })
+    .await?;
+    assert_eq!(found, 16, "all but the first two of each shape");
+    let read = "SELECT d->'log', d->'m10' FROM t WHERE d->>'m7' = '7'";
+    assert_eq!(ask(&client, read).await, "[1, 2, 3, 4, 5, 6, 7, 8, 9, 10]|10 #1");
+    // The shared plan still finds the index of each path, and locks only that path.
+    assert!(ask(&client, &set(2, 7)).await.starts_with("23505"));
+    client.batch_execute("BEGIN").await?;
+    assert_eq!(ask(&client, &set(1, 3)).await, "#1");
+    watcher.batch_execute("SET lock_timeout = '5s'").await?;
+    assert_eq!(ask(&watcher, &set(1, 4)).await, "#1");
+    Ok(())
+}
