@@ -10,7 +10,7 @@ use crate::optimizer::fold::{filtered, ordered_conjunction, substitute};
 use crate::optimizer::normalize::normalized_conjuncts;
 use crate::optimizer::optimise_subqueries;
 use crate::optimizer::order::{join_graph, join_inputs};
-use crate::optimizer::unnest::{Unnested, unnest};
+use crate::optimizer::unnest::{Unnested, not_in_as_not_exists, unnest};
 
 /// How often the recursive term of a CTE is thought to run.
 pub(crate) const RECURSION_ROUNDS: f64 = 10.0;
@@ -211,7 +211,9 @@ pub(crate) fn produced_by(rel: &Rel) -> AHashSet<ColumnId> {
 }
 
 fn filter(estimator: &Estimator<'_>, input: Rel, predicate: Expr, conjuncts: Vec<Expr>) -> Rel {
-    let own = normalized_conjuncts(predicate);
+    let mut own = normalized_conjuncts(predicate);
+    own.iter_mut()
+        .for_each(|conjunct| not_in_as_not_exists(conjunct, &input));
     // Inner joins look at all conditions at once, those that become joins included.
     if matches!(
         input,

@@ -1,9 +1,10 @@
 //! EXISTS and IN as conditions of a filter become semi and anti joins.
 //!
-//! NOT IN stays what it is: a lookup in the set of the subquery's rows, which knows about NULLs.
+//! So does NOT IN between NOT NULL columns. Any other stays a lookup in the set of the subquery's rows, which knows about NULLs.
 
 use crate::bound::visit::for_each_expr;
-use crate::bound::{Expr, ExprKind, JoinKind, OutputColumn, Rel, SubqueryKind};
+use crate::bound::{ColumnId, Comparison, Expr, ExprKind, JoinKind, OutputColumn, Rel, SubqueryKind};
+use crate::optimizer::comparisons::key_comparison;
 use crate::optimizer::fold::{conjunction, split_conjuncts};
 use crate::optimizer::inline::outer_columns;
 
@@ -20,6 +21,55 @@ pub(crate) fn unnest(condition: Expr) -> Result<Unnested, Expr> {
         Some(join) => Ok(join),
         None => Err(condition),
     }
+}
+
+/// Rewrites `a NOT IN (SELECT b …)`, a condition on `input`, as NOT EXISTS if neither column can be NULL.
+pub(crate) fn not_in_as_not_exists(condition: &mut Expr, input: &Rel) {
+    let ExprKind::Not(operand) = &mut condition.kind else {
+        return;
+    };
+    let ExprKind::Subquery(subquery) = &mut operand.kind else {
+        return;
+    };
+    let SubqueryKind::Quantified { all: false, test } = &subquery.kind else {
+        return;
+    };
+    let ExprKind::Call { function, args } = &test.kind else {
+        return;
+    };
+    let is_set = |operand: &Expr, rel: &Rel| matches!(operand.kind, ExprKind::Column(id) if is_never_null(rel, id));
+    let is_anti_join = key_comparison(function) == Some(Comparison::Equal)
+        && matches!(args.as_slice(), [left, right] if is_set(left, input) && is_set(right, &subquery.rel))
+        && !subquery.rel.is_volatile()
+        && outer_columns(&subquery.rel).is_empty();
+    if is_anti_join {
+        subquery.rel = Rel::Filter {
+            predicate: (**test).clone(),
+            input: Box::new(subquery.rel.clone()),
+        };
+        subquery.kind = SubqueryKind::Exists;
+    }
+}
+
+/// Whether a column comes from a NOT NULL column of an analyzed table. A child table need not share that constraint.
+fn is_never_null(rel: &Rel, id: ColumnId) -> bool {
+    planner_binder::depth::grow(|| match rel {
+        Rel::Scan(scan) if scan.members.is_none() && scan.table.analyzed_row_count().is_some() => {
+            let mut columns = scan.columns.iter();
+            columns.any(|(column, at)| column.id == id && scan.table.columns[usize::from(*at)].not_null)
+        }
+        Rel::Filter { input, .. } => is_never_null(input, id),
+        Rel::Project { input, columns } => columns.iter().any(|(column, value)| {
+            column.id == id && matches!(value.kind, ExprKind::Column(source) if is_never_null(input, source))
+        }),
+        Rel::Join {
+            kind: JoinKind::Inner | JoinKind::Cross,
+            left,
+            right,
+            ..
+        } => is_never_null(left, id) || is_never_null(right, id),
+        _ => false,
+    })
 }
 
 fn as_join(condition: &Expr) -> Option<Unnested> {
@@ -157,7 +207,7 @@ fn pull(rel: Rel, pulled: &mut Vec<Expr>) -> Option<Rel> {
 }
 
 /// Splits conditions into those over local columns, which are returned, and the others.
-fn keep_local(conditions: Vec<Expr>, produced: &[crate::bound::ColumnId], pulled: &mut Vec<Expr>) -> Option<Vec<Expr>> {
+fn keep_local(conditions: Vec<Expr>, produced: &[ColumnId], pulled: &mut Vec<Expr>) -> Option<Vec<Expr>> {
     let mut kept = Vec::new();
     for conjunct in conditions.into_iter().flat_map(split_conjuncts) {
         // A nested subquery that takes columns of the outer query keeps the whole from being free: the caller sees that.

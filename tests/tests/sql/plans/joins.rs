@@ -35,3 +35,23 @@ async fn partners_that_exceed_work_mem_are_looked_up_in_parts() -> Result<()> {
     ensure!(read_by(&plan) < 2000.0, "{plan}");
     server.stop()
 }
+
+#[tokio::test]
+async fn not_in_is_an_anti_join_while_its_columns_are_not_null() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let server = Server::start_with(directory.path(), &[NO_AUTO_ANALYZE])?;
+    let client = server.connect().await?;
+    let tables = "CREATE TABLE few (k int NOT NULL); INSERT INTO few VALUES (5), (0);
+        CREATE TABLE many (k int PRIMARY KEY); INSERT INTO many SELECT generate_series(1, 20000); ANALYZE";
+    client.batch_execute(tables).await?;
+    let query = "SELECT k FROM few WHERE k NOT IN (SELECT k FROM many)";
+    let expected = rows(&client, "SELECT 0").await?;
+    assert_eq!(rows(&client, query).await?, expected);
+    let plan = explain(&client, query).await?;
+    ensure!(read_by(&plan) < 100.0, "{plan}");
+    client
+        .batch_execute("ALTER TABLE few ALTER k DROP NOT NULL; INSERT INTO few VALUES (NULL)")
+        .await?;
+    assert_eq!(rows(&client, query).await?, expected);
+    server.stop()
+}
