@@ -11,6 +11,8 @@ use planner::catalog::Catalog;
 use planner::parse::lexer::Fingerprint;
 use planner::session::StatementInfo;
 use planner::statement::{Parsed, Prepared, ResultColumn};
+use planner::types::session::SessionFacts;
+use planner::types::{self, oid};
 use planner::{SqlError, SqlResult, SqlState, Type};
 use sqlparser::ast;
 use storage::Datum;
@@ -262,16 +264,9 @@ impl Session {
         if self.shared.statements.get(name).is_some() {
             return Err(taken(name));
         }
-        let declared = types
-            .iter()
-            .map(|ty| self.type_oid(ty))
-            .collect::<SqlResult<Vec<u32>>>()?;
+        let declared = self.type_oids(types).await?;
         let statement = self.prepare(inner, declared, true).await?;
-        if let Some(position) = statement
-            .parameters()
-            .iter()
-            .position(|ty| ty.oid == planner::types::oid::UNKNOWN)
-        {
+        if let Some(position) = statement.parameters().iter().position(|ty| ty.oid == oid::UNKNOWN) {
             return Err(SqlError::new(
                 SqlState::INDETERMINATE_DATATYPE,
                 format!("could not determine data type of parameter ${}", position + 1),
@@ -317,7 +312,7 @@ impl Session {
         let Body::Query(query) = &prepared.statement.body else {
             return Err(SqlError::unsupported("EXPLAIN of a session command"));
         };
-        let arguments = cast_arguments(name, arguments, prepared.parameters())?;
+        let arguments = cast_arguments(name, arguments, prepared.parameters(), &*self.shared)?;
         let mut statement = parse::Statement::clone(&query.ast);
         if let parse::Statement::Query(explained) = &mut statement {
             let _ = ast::VisitMut::visit(&mut **explained, &mut Arguing(arguments));
@@ -352,7 +347,7 @@ impl Session {
         arguments: &[ast::Expr],
         execute: &Statement,
     ) -> SqlResult<Arc<[Datum]>> {
-        let values = cast_arguments(name, arguments, prepared.parameters())?;
+        let values = cast_arguments(name, arguments, prepared.parameters(), &*self.shared)?;
         if values.is_empty() {
             return Ok([].into());
         }
@@ -370,22 +365,43 @@ impl Session {
         }
     }
 
-    fn type_oid(&self, name: &str) -> SqlResult<u32> {
-        match planner::types::parse_type(name)? {
-            Some(ty) => Ok(ty.oid),
-            None => Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("type \"{name}\" does not exist"),
-            )),
+    /// Resolves type names as casts do, so that the catalog's types are found too.
+    async fn type_oids(&mut self, names: &[String]) -> SqlResult<Vec<u32>> {
+        let mut oids = Vec::new();
+        for name in names {
+            oids.push(match types::parse_type(name)? {
+                Some(ty) => ty.oid,
+                None => {
+                    let parsed = self.services.planner.parse(&format!("SELECT CAST($1 AS {name})"))?;
+                    let bound = self.bind(&parsed[0], 0, &[]).await;
+                    bound
+                        .map_err(|error| SqlError::new(error.code(), error.fields().message.clone()))?
+                        .parameters[0]
+                        .oid
+                }
+            });
         }
+        Ok(oids)
     }
 }
 
 /// The arguments of EXECUTE, each cast to the type of its parameter.
-fn cast_arguments(name: &str, arguments: &[ast::Expr], types: &[Type]) -> SqlResult<Vec<ast::Expr>> {
+fn cast_arguments(
+    name: &str,
+    arguments: &[ast::Expr],
+    types: &[Type],
+    session: &dyn SessionFacts,
+) -> SqlResult<Vec<ast::Expr>> {
     check_count(name, types.len(), arguments.len())?;
-    let cast =
-        |(argument, ty): (&ast::Expr, &Type)| parse::cast_of(argument.clone(), &planner::types::format_type(*ty));
+    let cast = |(argument, ty): (&ast::Expr, &Type)| {
+        let mut type_name = types::format_type(*ty);
+        if types::info(types::element_of(ty.oid).unwrap_or(ty.oid)).is_none() {
+            // Only the session knows the catalog's types, and whether their names need a schema.
+            type_name.clear();
+            types::reg::write(oid::REGTYPE, ty.oid, session, &mut type_name);
+        }
+        parse::cast_of(argument.clone(), &type_name)
+    };
     arguments.iter().zip(types).map(cast).collect()
 }
 

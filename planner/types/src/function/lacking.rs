@@ -4,7 +4,7 @@
 use crate::SqlError;
 
 /// What it belongs to, its types, and its functions.
-pub const LACKING: [(&str, &str, &str); 8] = [
+pub const LACKING: [(&str, &str, &str); 9] = [
     (
         "Range types",
         "int4range int8range numrange tsrange tstzrange daterange \
@@ -39,6 +39,7 @@ pub const LACKING: [(&str, &str, &str); 8] = [
          xml_is_well_formed xml_is_well_formed_content xml_is_well_formed_document xpath xpath_exists \
          query_to_xml table_to_xml schema_to_xml database_to_xml cursor_to_xml",
     ),
+    ("Half-precision and sparse vectors", "halfvec sparsevec", ""),
     ("Bit strings", "bit varbit", ""),
     ("Amounts of money", "money", "cash_words"),
     (
