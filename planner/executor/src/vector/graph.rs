@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::Definition;
 use super::fanout::Found;
+use super::precision::tolerates_rounding;
 use crate::catalog::OperatorClass;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -85,7 +86,11 @@ impl Graph {
             .as_ref()
             .filter(|state| state.horizon <= snapshot && pending.len() <= CHANGED_MAX)?;
         let recent = state.recent.iter().filter(|(_, at)| *at > snapshot).cloned();
-        let matches = state.links.search(query, count).ok()?;
+        // Links need not reach every vector, and a search that asks for all of them gains nothing from links.
+        let matches = match count < state.keys.len() {
+            true => state.links.search(query, count).ok()?,
+            false => state.links.exact_search(query, state.keys.len().max(1)).ok()?,
+        };
         let nearest = matches.distances.iter().zip(&matches.keys);
         Some(Found {
             nearest: nearest
@@ -170,24 +175,28 @@ impl Graph {
 /// The state of a graph that does not answer.
 pub(super) struct Suspended(Option<State>);
 
+fn empty_links(definition: &Definition, quantization: ScalarKind) -> SqlResult<usearch::Index> {
+    let options = IndexOptions {
+        dimensions: definition.dimensions,
+        metric: match definition.class {
+            OperatorClass::VectorInnerProduct => MetricKind::IP,
+            OperatorClass::VectorCosine => MetricKind::Cos,
+            _ => MetricKind::L2sq,
+        },
+        quantization,
+        connectivity: definition.m.into(),
+        expansion_add: definition.ef_construction.into(),
+        // A search keeps at least as many candidates as it asks for.
+        expansion_search: 1,
+        multi: false,
+    };
+    usearch::Index::new(&options).map_err(failed)
+}
+
 impl State {
     fn new(definition: &Definition) -> SqlResult<State> {
-        let options = IndexOptions {
-            dimensions: definition.dimensions,
-            metric: match definition.class {
-                OperatorClass::VectorInnerProduct => MetricKind::IP,
-                OperatorClass::VectorCosine => MetricKind::Cos,
-                _ => MetricKind::L2sq,
-            },
-            quantization: ScalarKind::F32,
-            connectivity: definition.m.into(),
-            expansion_add: definition.ef_construction.into(),
-            // A search keeps at least as many candidates as it asks for.
-            expansion_search: 1,
-            multi: false,
-        };
         Ok(State {
-            links: usearch::Index::new(&options).map_err(failed)?,
+            links: empty_links(definition, ScalarKind::F32)?,
             labels: AHashMap::new(),
             keys: AHashMap::new(),
             next_label: 0,
@@ -240,7 +249,18 @@ impl State {
     /// Links new vectors, on all processors if there are many.
     fn link(&mut self, definition: &Definition, additions: &[Addition]) -> SqlResult<()> {
         let count = self.keys.len();
-        let row_bytes = 4 * definition.dimensions + 8 * usize::from(definition.m) + ROW_BYTES;
+        if self.links.size() == 0 {
+            let sample: Vec<&[f32]> = additions.iter().map(|(_, elements)| elements.as_slice()).collect();
+            if tolerates_rounding(&sample, definition.class == OperatorClass::VectorCosine) {
+                self.links = empty_links(definition, ScalarKind::BF16)?;
+            }
+        }
+        let element_bytes = if self.links.scalar_kind() == ScalarKind::BF16 {
+            2
+        } else {
+            4
+        };
+        let row_bytes = element_bytes * definition.dimensions + 8 * usize::from(definition.m) + ROW_BYTES;
         if !self.memory.try_resize(count * row_bytes + self.key_bytes) {
             return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
                 .detail(format!(

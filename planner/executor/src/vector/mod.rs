@@ -19,6 +19,7 @@
 mod fanout;
 mod graph;
 mod graphs;
+mod precision;
 mod search;
 
 use serde::{Deserialize, Serialize};

@@ -63,6 +63,8 @@ impl Builder<'_> {
         scope: &mut OuterScope,
     ) -> Built {
         let (nothing, mut inner) = (Layout::default(), OuterScope::default());
+        // It is meant for this scan, not for those of the subqueries.
+        let nearest = self.nearest.take();
         let mut expressions = self.expressions(&nothing, scope);
         let mut values = Vec::new();
         for (column, value) in &hoisted.values {
@@ -70,6 +72,7 @@ impl Builder<'_> {
             values.push(expressions.program(value)?);
         }
         let subplans = expressions.finish();
+        self.nearest = nearest;
         for (column, value) in &hoisted.values {
             self.note_lookup_value(*column, value);
         }
