@@ -49,11 +49,13 @@ impl Version {
     pub const V15: Version = Version(15);
     /// Adds GIN and HNSW indexes, constraints on paths, SQL/JSON and vectors. Format 11.
     pub const V16: Version = Version(16);
+    /// Adds parallel commits. Format 12.
+    pub const V17: Version = Version(17);
 
     /// The oldest version that this binary runs.
     pub const OLDEST: Version = Version::V13;
     /// The newest version that this binary runs.
-    pub const NEWEST: Version = Version::V16;
+    pub const NEWEST: Version = Version::V17;
 
     /// The format of a data directory that may hold what this version writes.
     pub fn format(self) -> u32 {
@@ -61,7 +63,8 @@ impl Version {
             ..=13 => 8,
             14 => 9,
             15 => 10,
-            16.. => 11,
+            16 => 11,
+            17.. => 12,
         }
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! All writes on one shard: one command there. Otherwise two phases ([`crate::commit`]): the shards written to vote by
 //! logging Prepare, and the *anchor*, one of them, logs the decision together with its own writes. The client has its
-//! answer when the decision is applied; after a crash the participants ask the anchor ([`crate::node::recovery`]).
+//! answer when the decision is applied, or in a [`parallel`] commit when the votes are; after a crash the participants
+//! ask the anchor ([`crate::node::recovery`]).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,14 +14,14 @@ use futures::FutureExt;
 use smallvec::SmallVec;
 use storage::version::Chain;
 
-use crate::commit::{Answer, Coordinator, Message, Plan, Task};
+use crate::commit::{Answer, Coordinator, Decision, Message, Plan, Task};
 use crate::coordinator::buffer::Buffer;
 use crate::coordinator::laps::Laps;
 use crate::coordinator::live::Heard;
-use crate::coordinator::reading;
 use crate::coordinator::staging::{self, Gathered, Guard, Parts};
 use crate::coordinator::state::{Phase, ShardUse};
 use crate::coordinator::transaction::Inner;
+use crate::coordinator::{parallel, reading};
 use crate::locks::TxnId;
 use crate::node::NodeInner;
 use crate::node::paths::Paths;
@@ -282,6 +283,7 @@ async fn two_phases(
     let anchor = anchor_of(&node, &parts);
     parts.swap(0, anchor);
     let written: Vec<ShardId> = parts.iter().map(|(shard, _)| *shard).collect();
+    let is_parallel = parallel::is_worthwhile(&node, id, &parts, &shards);
     let readers = shards
         .iter()
         .map(|used| used.shard)
@@ -309,6 +311,7 @@ async fn two_phases(
             readers,
             // What stands only while its locks do (what was read under S, a parent that a foreign key names) is there.
             confirm: true,
+            is_parallel,
         },
     );
     let mut tasks = VecDeque::from(tasks);
@@ -342,6 +345,9 @@ async fn two_phases(
                     node.crash_point("prepared").await;
                     // It may be sent again.
                     deciding.get_or_insert_with(Laps::begin);
+                } else if matches!(message, Message::Conclude(_, Decision::Commit(_), _)) {
+                    metrics::counter!("cambium_parallel_commits_total").increment(1);
+                    node.crash_point("voted").await;
                 }
                 let carries = matches!(message, Message::Prepare(..) | Message::Mark(..) | Message::Decide(..));
                 let writes = parts

@@ -29,7 +29,9 @@ impl Laps {
     /// A shard has done its part of a phase.
     pub(crate) fn hear(&self, reply: &Reply) {
         match reply {
-            Reply::Voted(shard, _) | Reply::Marked(shard, _) => self.record(*shard, "prepare"),
+            Reply::Voted(shard, _) | Reply::VotedAt(shard, _) | Reply::Marked(shard, _) => {
+                self.record(*shard, "prepare")
+            }
             Reply::Confirmed(shard, _) => self.record(*shard, "confirm"),
             Reply::Decided(_) | Reply::TooLate => {}
         }

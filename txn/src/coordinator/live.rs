@@ -103,6 +103,11 @@ impl Live {
         self.coordinators.lock().remove(&txn);
     }
 
+    /// The number of commits over several shards that this node coordinates.
+    pub(crate) fn coordinator_count(&self) -> usize {
+        self.coordinators.lock().len()
+    }
+
     /// When the oldest running attempt to commit began.
     pub(crate) fn oldest_attempt_ms(&self) -> Option<u64> {
         self.coordinators

@@ -60,6 +60,7 @@ fn commands() {
             Logged::Finish(attempt(11), commit),
             Logged::ForgetByNumber(vec![TxnId(11), TxnId(12)]),
             Logged::Forget(vec![(attempt(11), commit), (attempt(12), Decision::Abort)]),
+            Logged::PrepareAt(attempt(11), parties(), 500),
         ];
         pin_enum(golden, "Logged", logged);
         let empty = SplitStep::Empty { safe_point: 500 };

@@ -203,7 +203,7 @@ impl AtRest {
 /// Reads the records that were not read when the replica was opened.
 fn check_records(stored: &Stored, view: &View) -> Result<(), TxnError> {
     for (_, record) in records::all(view, Record::Prepared)? {
-        decode::<PreparedRecord>(&record)?;
+        PreparedRecord::decode_at(&record)?;
     }
     for (_, record) in records::all(view, Record::Decision)? {
         decode::<DecisionRecord>(&record)?;

@@ -6,6 +6,7 @@
 //! come of it, and no other node can lead that shard and know more.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -20,6 +21,9 @@ use crate::replica::machine::records::{self, Record};
 use crate::replica::shard::Shard;
 use crate::routing::placement::META;
 use crate::timestamp::oracle::COUNTER_BITS;
+
+/// How long a shard waits for a commit in flight, before it says that the transaction is in progress.
+const DECISION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What became of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +102,11 @@ impl Shard {
     /// [`TxnError::NoLeader`] if it remembers nothing, and another node may lead by now and know more.
     pub(crate) async fn last_outcome(&self, id: TransactionId) -> Result<(Option<TransactionOutcome>, u64), TxnError> {
         self.end_for_good(id);
+        // The client of a parallel commit is answered before the decision is logged.
+        let finished = self.core().pending.wait_for(id);
+        if let Some(finished) = finished {
+            let _ = tokio::time::timeout(DECISION_TIMEOUT, finished).await;
+        }
         // Before the horizon: what that takes away meanwhile is not missed.
         let found = self.outcome(id)?;
         let horizon_ms = self.facts.horizon_ms.load(Ordering::Acquire);

@@ -8,7 +8,7 @@ use storage::mvcc;
 use crate::commit::Logged;
 use crate::coordinator::staging::Parts;
 use crate::node::NodeInner;
-use crate::replica::command::{Body, Write};
+use crate::replica::command::{Body, Write, Writes};
 use crate::replica::shard::Shard;
 use crate::routing::placement::{FIRST_USER_TABLE, META};
 use crate::{TableId, TxnError};
@@ -44,6 +44,15 @@ impl NodeInner {
 }
 
 impl Shard {
+    /// Checks that there is space to log a vote with these writes.
+    pub(crate) fn check_space_to_vote(&self, writes: &Writes) -> Result<(), TxnError> {
+        let is_full = self.live.remote.node().is_some_and(|node| node.is_disk_full());
+        match is_full && !(self.group.is_in_reserve() && writes.versions.iter().all(is_removal)) {
+            true => Err(TxnError::DiskFull),
+            false => Ok(()),
+        }
+    }
+
     /// Whether a command needs the reserve and may use it, because it adds nothing to users' tables.
     pub(crate) fn may_use_reserve(&self, body: &Body) -> bool {
         if !self.group.is_in_reserve() {
@@ -51,7 +60,9 @@ impl Shard {
         }
         let versions = match body {
             Body::OnePhase { writes, .. } => &writes.versions,
-            Body::Step(step) if matches!(step.logged, Logged::Prepare(..)) => &step.writes.versions,
+            Body::Step(step) if matches!(step.logged, Logged::Prepare(..) | Logged::PrepareAt(..)) => {
+                &step.writes.versions
+            }
             Body::Stage { versions, .. } => versions,
             // TRUNCATE restarts sequences, and DROP forgets paths.
             Body::Sequence { .. } | Body::Paths { .. } => return true,

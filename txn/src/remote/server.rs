@@ -19,7 +19,7 @@ use super::message::{
     RowAsk, ShardAsk, WaitWire, own_from_wire, row_to_wire,
 };
 use super::orders::Begin;
-use crate::commit::{Message, Reply};
+use crate::commit::{Decision, Message, Reply};
 use crate::coordinator::interrupt::Interrupt;
 use crate::locks::{AbortReason, TxnId};
 use crate::node::NodeInner;
@@ -460,10 +460,18 @@ async fn deliver(node: &Arc<NodeInner>, shard: &Arc<Shard>, message: Message, pa
         return finish(node, shard, message).await;
     }
     let wants_reply = match &message {
-        Message::Prepare(..) | Message::Mark(..) | Message::Confirm(..) | Message::Decide(..) => {
-            node.remote.is_elsewhere(txn.0)
-        }
-        Message::Finish(..) | Message::Ask(..) | Message::Acknowledge(..) | Message::Release(..) => false,
+        Message::Prepare(..)
+        | Message::Mark(..)
+        | Message::Confirm(..)
+        | Message::Decide(..)
+        | Message::Conclude(_, Decision::Abort, _) => node.remote.is_elsewhere(txn.0),
+        Message::Finish(..)
+        | Message::Ask(..)
+        | Message::Acknowledge(..)
+        | Message::Release(..)
+        | Message::Conclude(_, Decision::Commit(_), _)
+        | Message::Poll(..)
+        | Message::Polled(..) => false,
     };
     if !wants_reply {
         let refused = shard.deliver(message, payload).err();
@@ -472,7 +480,7 @@ async fn deliver(node: &Arc<NodeInner>, shard: &Arc<Shard>, message: Message, pa
             refused,
         };
     }
-    if !matches!(message, Message::Decide(..)) {
+    if !matches!(message, Message::Decide(..) | Message::Conclude(..)) {
         // Without a lease the vote would be no. A decision that is refused is sent again.
         shard.await_lease().await;
     }

@@ -133,7 +133,12 @@ impl Body {
         match self {
             Body::Step(step) => match &step.logged {
                 Logged::Prepare(attempt, parties) => Some((attempt.txn, parties.anchor)),
-                Logged::Decide(..) | Logged::Finish(..) | Logged::ForgetByNumber(_) | Logged::Forget(_) => None,
+                // The client is answered by the votes of a parallel commit, so they must be durable.
+                Logged::PrepareAt(..)
+                | Logged::Decide(..)
+                | Logged::Finish(..)
+                | Logged::ForgetByNumber(_)
+                | Logged::Forget(_) => None,
             },
             Body::OnePhase { .. }
             | Body::Stage { .. }
@@ -170,7 +175,7 @@ impl Body {
     /// Whether the command finishes what was promised, or makes room: then it may use the free-space reserve.
     pub(crate) fn is_promised(&self) -> bool {
         match self {
-            Body::Step(step) => !matches!(step.logged, Logged::Prepare(..)),
+            Body::Step(step) => !matches!(step.logged, Logged::Prepare(..) | Logged::PrepareAt(..)),
             Body::Split(step) => !matches!(step, SplitStep::Copy(_)),
             Body::Horizon { .. }
             | Body::Collect { .. }
@@ -193,6 +198,27 @@ pub(crate) struct PreparedRecord {
     pub(crate) parties: Parties,
     pub(crate) writes: Writes,
     pub(crate) locks: Bytes,
+}
+
+impl PreparedRecord {
+    /// Encodes it. The timestamp of a vote for a parallel commit follows the record.
+    pub(crate) fn encode_at(&self, timestamp: Option<Timestamp>) -> Result<Bytes, TxnError> {
+        assert_eq!(
+            self.parties.is_parallel(),
+            timestamp.is_some(),
+            "parallel votes are dated"
+        );
+        timestamp.map_or_else(|| encode(self), |timestamp| encode(&(self, timestamp)))
+    }
+
+    /// Decodes what [`Self::encode_at`] wrote.
+    pub(crate) fn decode_at(bytes: &[u8]) -> Result<(PreparedRecord, Option<Timestamp>), TxnError> {
+        let record: PreparedRecord = decode(bytes)?;
+        match record.parties.is_parallel() {
+            true => decode(bytes).map(|(record, timestamp)| (record, Some(timestamp))),
+            false => Ok((record, None)),
+        }
+    }
 }
 
 /// What the anchor keeps until every participant has finished, and a while longer.

@@ -9,6 +9,7 @@ mod growth;
 mod hand_over;
 mod isolation;
 mod lock_limits;
+mod parallel;
 mod past;
 mod paths;
 mod planned;

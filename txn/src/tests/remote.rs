@@ -99,7 +99,7 @@ pub(super) async fn put(node: &Arc<Node>, rows: &[(&str, i64)]) {
     transaction.commit().await.unwrap();
 }
 
-async fn value(node: &Arc<Node>, name: &str) -> Option<i64> {
+pub(super) async fn value(node: &Arc<Node>, name: &str) -> Option<i64> {
     let transaction = node.begin(TransactionOptions::default());
     transaction.begin_statement(true).await.unwrap();
     value_of(transaction.get(TABLE, &key(name)).await.unwrap())
@@ -234,6 +234,7 @@ async fn a_decision_that_a_leader_without_a_quorum_refuses_is_brought_again() {
     for name in NAMES {
         add(&transaction, name, 1).await.unwrap();
     }
+    super::parallel::outlast_parallel_commits(&transaction).await;
     *node.inner.crash_at.lock() = Some("prepared");
     let commit = tokio::spawn(async move { transaction.commit().await });
     while node.inner.crash_at.lock().is_some() {

@@ -1,13 +1,14 @@
-//! Atomic commit as communicating processes (`docs/verification/commit.pml`), checked by SPIN: `spin -a`, a C compiler, and
+//! Atomic commit as communicating processes (`docs/verification/*.pml`), checked by SPIN: `spin -a`, a C compiler, and
 //! the checker they make. `scripts/install tests` installs SPIN.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/verification/commit.pml");
+const PARALLEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/verification/parallel.pml");
 
 /// What the checker says: errors and stored states. `None` without SPIN.
-fn check(definitions: &[&str], compiler: &[&str], options: &[&str]) -> Option<(u32, f64)> {
+fn check(model: &str, definitions: &[&str], compiler: &[&str], options: &[&str]) -> Option<(u32, f64)> {
     if tests::is_missing("SPIN", Command::new("spin").arg("-V"))
         || tests::is_missing("cc", Command::new("cc").arg("-v"))
     {
@@ -16,7 +17,7 @@ fn check(definitions: &[&str], compiler: &[&str], options: &[&str]) -> Option<(u
     let folder = tempfile::tempdir().expect("a folder");
     run(
         folder.path(),
-        Command::new("spin").args(definitions).arg("-a").arg(MODEL),
+        Command::new("spin").args(definitions).arg("-a").arg(model),
     );
     let checker: PathBuf = folder.path().join("pan");
     run(
@@ -51,11 +52,16 @@ fn run(folder: &Path, command: &mut Command) -> String {
 }
 
 fn safety(fault: &str) -> Option<(u32, f64)> {
-    check(&[fault], &["-DNOFAIR", "-DCOLLAPSE"], &["-a", "-m1000000"])
+    check(MODEL, &[fault], &["-DNOFAIR", "-DCOLLAPSE"], &["-a", "-m1000000"])
 }
 
 fn liveness(definitions: &[&str]) -> Option<(u32, f64)> {
-    check(definitions, &["-DCOLLAPSE", "-DNFAIR=3"], &["-a", "-f", "-m1000000"])
+    check(
+        MODEL,
+        definitions,
+        &["-DCOLLAPSE", "-DNFAIR=3"],
+        &["-a", "-f", "-m1000000"],
+    )
 }
 
 #[test]
@@ -83,5 +89,19 @@ fn seeded_faults_are_found() {
     }
     if let Some((errors, _)) = liveness(&["-DLIVENESS", "-DFAULT_SILENT"]) {
         assert!(errors > 0, "voters that never ask are not found");
+    }
+}
+
+#[test]
+fn a_parallel_commit_is_atomic_and_its_seeded_faults_are_found() {
+    let run = |fault| check(PARALLEL, &[fault], &["-DNOFAIR"], &["-a"]);
+    if let Some((errors, states)) = run("-DSAFETY") {
+        assert_eq!(errors, 0);
+        assert!(states > 1_000.0, "only {states} states");
+    }
+    for fault in ["-DFAULT_NO_POLL", "-DFAULT_NO_TOMBSTONE", "-DFAULT_IMPATIENT"] {
+        if let Some((errors, _)) = run(fault) {
+            assert!(errors > 0, "{fault} is not found");
+        }
     }
 }

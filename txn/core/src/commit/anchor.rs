@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::poll::Poll;
 use super::record::OnDecide;
 use super::{
     Action, Attempt, Decision, Logged, MARK_KEPT_MS, Message, Parties, RESEND_AFTER_MS, Reply, ShardId, Timestamp,
@@ -21,6 +22,8 @@ pub struct Anchor {
     /// A decision is proposed: who wants to hear it, besides the coordinator.
     proposed: BTreeMap<TxnId, Proposed>,
     decided: BTreeMap<TxnId, Decided>,
+    /// Undecided parallel commits that a participant has asked about.
+    polls: BTreeMap<TxnId, Poll>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -35,6 +38,9 @@ struct Proposed {
     /// It was marked before; its mark comes back if the decision is refused.
     is_marked: bool,
     asked_by: BTreeSet<ShardId>,
+    is_parallel: bool,
+    /// The coordinator of a parallel commit has given it up, and waits for the decision.
+    is_awaited: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -68,6 +74,7 @@ impl Anchor {
             marked: BTreeMap::new(),
             proposed: BTreeMap::new(),
             decided,
+            polls: BTreeMap::new(),
         }
     }
 
@@ -76,9 +83,10 @@ impl Anchor {
         self.decided.get(&txn).map(|decided| decided.decision)
     }
 
-    /// Transactions whose decision is proposed and not applied.
+    /// Transactions whose decision is proposed and not applied, and that abort if it is lost. Parallel commits do not.
     pub fn deciding(&self) -> impl Iterator<Item = TxnId> + '_ {
-        self.proposed.keys().copied()
+        let serial = self.proposed.iter().filter(|(_, proposed)| !proposed.is_parallel);
+        serial.map(|(&txn, _)| txn)
     }
 
     /// A decision could not be proposed, and somebody else may lead by now: nothing is known that was not known before. What
@@ -141,7 +149,7 @@ impl Anchor {
         self.propose(attempt, decision, parties, is_marked, None)
     }
 
-    /// A participant has waited too long. Without a decision it is ABORT now.
+    /// A participant has waited too long. Without a decision it is ABORT now, or for a parallel commit what the votes say.
     pub fn on_ask(&mut self, attempt: Attempt, parties: Parties, from: ShardId) -> Vec<Action> {
         if let Some(decided) = self.decided.get(&attempt.txn) {
             return vec![Action::Send(
@@ -153,8 +161,43 @@ impl Anchor {
             proposed.asked_by.insert(from);
             return Vec::new();
         }
+        if parties.is_parallel() {
+            let poll = self.polls.entry(attempt.txn).or_insert_with(|| Poll::new(parties));
+            return poll.questions(attempt);
+        }
         let is_marked = self.marked.remove(&attempt.txn).is_some();
         self.propose(attempt, Decision::Abort, parties, is_marked, Some(from))
+    }
+
+    /// The coordinator of a parallel commit has heard all votes, or gives up. It has told its client nothing if it does.
+    pub fn on_conclude(&mut self, attempt: Attempt, decision: Decision, parties: Parties) -> Vec<Action> {
+        let is_awaited = decision == Decision::Abort;
+        if let Some(decided) = self.decided.get(&attempt.txn) {
+            let reply = Action::Reply(attempt, Reply::Decided(decided.decision));
+            return is_awaited.then_some(reply).into_iter().collect();
+        }
+        let actions = match self.proposed.contains_key(&attempt.txn) {
+            true => Vec::new(),
+            false => self.propose(attempt, decision, parties, false, None),
+        };
+        let proposed = self
+            .proposed
+            .get_mut(&attempt.txn)
+            .expect("it was proposed, now or before");
+        proposed.is_awaited |= is_awaited;
+        actions
+    }
+
+    /// A participant has answered a poll.
+    pub fn on_polled(&mut self, attempt: Attempt, from: ShardId, vote: Option<Timestamp>) -> Vec<Action> {
+        let Some(poll) = self.polls.get_mut(&attempt.txn) else {
+            return Vec::new();
+        };
+        let Some(decision) = poll.on_answer(from, vote) else {
+            return Vec::new();
+        };
+        let parties = poll.parties.clone();
+        self.propose(attempt, decision, parties, false, None)
     }
 
     fn propose(
@@ -165,11 +208,14 @@ impl Anchor {
         is_marked: bool,
         asked_by: Option<ShardId>,
     ) -> Vec<Action> {
+        self.polls.remove(&attempt.txn);
         self.proposed.insert(
             attempt.txn,
             Proposed {
                 is_marked,
                 asked_by: asked_by.into_iter().collect(),
+                is_parallel: parties.is_parallel(),
+                is_awaited: false,
             },
         );
         vec![Action::Propose(Logged::Decide(attempt, decision, parties))]
@@ -191,8 +237,14 @@ impl Anchor {
         };
         let proposed = self.proposed.remove(&attempt.txn).unwrap_or_default();
         self.marked.remove(&attempt.txn);
-        let mut actions = vec![Action::Reply(attempt, reply), Action::Release(attempt.txn)];
-        let mut tell: BTreeSet<ShardId> = proposed.asked_by;
+        let (mut actions, mut tell) = (Vec::new(), proposed.asked_by);
+        if parties.is_parallel() {
+            // The locks here belong to this shard's vote, and go when that is finished.
+            actions.extend(proposed.is_awaited.then_some(Action::Reply(attempt, reply)));
+            tell.extend(&parties.participants);
+        } else {
+            actions.extend([Action::Reply(attempt, reply), Action::Release(attempt.txn)]);
+        }
         if verdict == OnDecide::Write {
             let unacknowledged: BTreeSet<ShardId> = parties.participants.into_iter().collect();
             tell.extend(&unacknowledged);

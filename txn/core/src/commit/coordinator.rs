@@ -6,6 +6,13 @@
 //! ```
 //!
 //! Until it has sent Decide nothing can commit, and it may abort by itself. From then on only the anchor's record tells.
+//!
+//! ```text
+//!   VOTING ──all voted──► COMMITTED                                                   a parallel commit
+//!     └── a vote against, too late ──► ABANDONING ──► COMMITTED | ABORTED | unknown
+//! ```
+//!
+//! Here all may have voted without its knowing, so it never aborts by itself.
 
 use std::collections::BTreeSet;
 
@@ -20,6 +27,8 @@ pub struct Plan {
     pub readers: Vec<ShardId>,
     /// Whether readers must confirm.
     pub confirm: bool,
+    /// Whether to commit in parallel. That needs several written shards and no reader to confirm, and is ignored otherwise.
+    pub is_parallel: bool,
 }
 
 /// What the coordinator wants done.
@@ -56,6 +65,10 @@ enum State {
     Confirming(Timestamp),
     /// The anchor has been asked to commit.
     Deciding(Timestamp),
+    /// The votes of a parallel commit are coming in; the highest timestamp so far.
+    Voting(Timestamp),
+    /// The anchor has been asked to abort a parallel commit.
+    Abandoning,
     /// Answered.
     Done,
 }
@@ -84,17 +97,20 @@ impl Coordinator {
             written,
             readers,
             confirm,
+            is_parallel,
         } = plan;
+        let confirm = confirm && !readers.is_empty();
+        let is_parallel = is_parallel && written.len() > 1 && !confirm;
         let parties = written.split_first().map(|(&anchor, others)| Parties {
             anchor,
-            participants: others.to_vec(),
+            participants: if is_parallel { written.clone() } else { others.to_vec() },
         });
         let mut coordinator = Coordinator {
             attempt,
             parties,
-            confirm: confirm && !readers.is_empty(),
+            confirm,
             readers,
-            state: State::Ready,
+            state: if is_parallel { State::Voting(0) } else { State::Ready },
             missing: written.iter().copied().collect(),
             one_phase: false,
             resends_left: RESENDS_MAX,
@@ -134,7 +150,8 @@ impl Coordinator {
         };
         let message = |shard: ShardId| match self.state {
             State::Ready if shard == parties.anchor => Message::Mark(self.attempt, parties.clone()),
-            State::Ready => Message::Prepare(self.attempt, parties.clone()),
+            State::Ready | State::Voting(_) => Message::Prepare(self.attempt, parties.clone()),
+            State::Abandoning => Message::Conclude(self.attempt, Decision::Abort, parties.clone()),
             State::Deciding(timestamp) => Message::Decide(self.attempt, timestamp, parties.clone()),
             State::Voted | State::Confirming(_) | State::Done => Message::Confirm(self.attempt),
         };
@@ -167,11 +184,37 @@ impl Coordinator {
             }
             // ABORT may stand before Decide was sent: a participant asked.
             (State::Ready | State::Voted | State::Confirming(_), Reply::Decided(Decision::Abort)) => self.abort(),
-            (State::Deciding(_), Reply::Decided(decision)) => self.on_decided(decision),
-            (State::Deciding(_), Reply::TooLate) => self.finish(Answer::Unknown),
+            (State::Voting(latest), Reply::VotedAt(shard, timestamp)) => self.on_vote(shard, latest.max(timestamp)),
+            (State::Voting(_), Reply::Voted(_, false)) => self.abandon(),
+            (State::Deciding(_) | State::Abandoning, Reply::Decided(decision)) => self.on_decided(decision),
+            (State::Deciding(_) | State::Abandoning, Reply::TooLate) => self.finish(Answer::Unknown),
             // Late, or repeated.
             _ => Vec::new(),
         }
+    }
+
+    /// The highest timestamp of all votes was drawn after every mark, which is all that T2 asks.
+    fn on_vote(&mut self, shard: ShardId, latest: Timestamp) -> Vec<Task> {
+        self.missing.remove(&shard);
+        self.state = State::Voting(latest);
+        let Some(parties) = self.parties.clone().filter(|_| self.missing.is_empty()) else {
+            return Vec::new();
+        };
+        let anchor = parties.anchor;
+        let mut tasks = vec![Task::Send(
+            anchor,
+            Message::Conclude(self.attempt, Decision::Commit(latest), parties),
+        )];
+        tasks.extend(self.finish(Answer::Committed(latest)));
+        tasks
+    }
+
+    /// Gives up a parallel commit. A poll may have committed it already, so the anchor's record tells.
+    fn abandon(&mut self) -> Vec<Task> {
+        self.state = State::Abandoning;
+        self.missing = self.parties.iter().map(|parties| parties.anchor).collect();
+        self.resends_left = RESENDS_MAX;
+        self.outstanding()
     }
 
     /// The commit timestamp was drawn.
@@ -233,8 +276,9 @@ impl Coordinator {
     pub fn on_cancel(&mut self) -> Vec<Task> {
         match self.state {
             State::Ready | State::Voted | State::Confirming(_) => self.abort(),
+            State::Voting(_) => self.abandon(),
             // Too late to take it back.
-            State::Deciding(_) | State::Done => Vec::new(),
+            State::Deciding(_) | State::Abandoning | State::Done => Vec::new(),
         }
     }
 
@@ -255,7 +299,8 @@ impl Coordinator {
             };
         }
         match self.state {
-            State::Deciding(_) => self.finish(Answer::Unknown),
+            State::Deciding(_) | State::Abandoning => self.finish(Answer::Unknown),
+            State::Voting(_) => self.abandon(),
             State::Ready | State::Voted | State::Confirming(_) => self.abort(),
             State::Done => Vec::new(),
         }

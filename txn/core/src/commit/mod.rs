@@ -14,6 +14,18 @@
 //!                            │◄─ Acknowledge ──────────────────┤                            │
 //! ```
 //!
+//! A *parallel commit* answers after one round of consensus. Every written shard is a participant, the anchor too, and logs a
+//! timestamp of its own with its vote. The transaction has committed, at the highest of them, once all votes are logged:
+//!
+//! ```text
+//!   coordinator          anchor                            all written shards
+//!      ├── Prepare ──────────┼────────────────────────────────►│ mark, draw, log the vote
+//!      │◄─ VotedAt ──────────┼─────────────────────────────────┤
+//!   answer the client        │                                 │
+//!      ├── Conclude ────────►│ log COMMIT ── Finish ──────────►│
+//!   or, if that is lost:     ├── Poll ────────────────────────►│ tell the vote, or log that there will be none
+//! ```
+//!
 //! Four pure cores, without clock or I/O. Messages and time come in, actions come out; the shell sends, proposes, and tells
 //! what was applied.
 //!
@@ -28,10 +40,12 @@
 //!
 //!  P1  All or nothing: no shard finishes with COMMIT while another finishes with ABORT.
 //!  P2  What the client was told is what happens: COMMITTED only after the decision is logged, ABORTED only when no COMMIT can be.
+//!      In a parallel commit all votes stand for the decision.
 //!  P3  The first decision record of a transaction stands for ever.
 //!  P4  A transaction that voted waits for the anchor's decision however long it takes, and always gets one in the end.
 //!  P5  After a shard has heard ABORT, a late Prepare of that transaction does nothing there.
 //!  P6  A shard votes, or decides COMMIT, only while the locks it granted the transaction stand.
+//!  P7  The anchor aborts a parallel commit only if its coordinator gives it up, or a shard has logged that it will never vote.
 //!
 //! # Why this way
 //!
@@ -45,6 +59,7 @@
 mod anchor;
 mod coordinator;
 mod participant;
+mod poll;
 pub mod record;
 
 #[cfg(test)]
@@ -87,8 +102,15 @@ pub struct Attempt {
 pub struct Parties {
     /// The shard that decides. It takes part with writes, which travel with the decision.
     pub anchor: ShardId,
-    /// The others.
+    /// The shards that vote: the others, or all in a parallel commit.
     pub participants: Vec<ShardId>,
+}
+
+impl Parties {
+    /// Whether it is a parallel commit. Then the anchor's writes travel with its vote.
+    pub fn is_parallel(&self) -> bool {
+        self.participants.contains(&self.anchor)
+    }
 }
 
 /// What was decided.
@@ -113,6 +135,8 @@ pub enum Logged {
     ForgetByNumber(Vec<TxnId>),
     /// Decisions that all have acknowledged: until the horizon only what was decided is kept.
     Forget(Vec<(Attempt, Decision)>),
+    /// [`Logged::Prepare`] of a parallel commit, with a timestamp that was drawn after the mark.
+    PrepareAt(Attempt, Parties, Timestamp),
 }
 
 /// A message to a shard's leader. Every one may be lost, repeated or late.
@@ -134,6 +158,12 @@ pub enum Message {
     Acknowledge(Attempt, ShardId),
     /// Coordinator to a shard without writes: let go.
     Release(Attempt),
+    /// Coordinator to the anchor of a parallel commit: all have voted, or it gives up. Only ABORT is answered.
+    Conclude(Attempt, Decision, Parties),
+    /// Anchor to participant: have you voted? If not, never do. From this shard.
+    Poll(Attempt, ShardId),
+    /// Participant to anchor: the timestamp of this shard's vote, or `None` if it will never vote.
+    Polled(Attempt, ShardId, Option<Timestamp>),
 }
 
 impl Message {
@@ -147,7 +177,10 @@ impl Message {
             | Message::Finish(attempt, ..)
             | Message::Ask(attempt, ..)
             | Message::Acknowledge(attempt, _)
-            | Message::Release(attempt) => *attempt,
+            | Message::Release(attempt)
+            | Message::Conclude(attempt, ..)
+            | Message::Poll(attempt, _)
+            | Message::Polled(attempt, ..) => *attempt,
         }
     }
 }
@@ -165,6 +198,8 @@ pub enum Reply {
     Decided(Decision),
     /// The attempt began before the anchor's horizon: it does nothing any more, and what it did may be forgotten.
     TooLate,
+    /// A vote for a parallel commit, with its timestamp.
+    VotedAt(ShardId, Timestamp),
 }
 
 /// What a shard leader's core wants done.
@@ -178,4 +213,6 @@ pub enum Action {
     Send(ShardId, Message),
     /// Release the transaction's locks and marks: nothing of it will happen here any more.
     Release(TxnId),
+    /// Draw a timestamp for a vote, now that it is marked (T2); answer with [`Participant::on_drawn`].
+    Draw(Attempt),
 }

@@ -8,7 +8,7 @@ use super::Decision;
 pub struct Known {
     /// It voted, and has not heard the decision.
     pub prepared: bool,
-    /// It is the anchor and has decided, or it committed the transaction in one phase.
+    /// It is the anchor and has decided, it committed the transaction in one phase, or it has finished a parallel commit.
     pub decision: Option<Decision>,
     /// It heard ABORT.
     pub tombstone: bool,
@@ -64,7 +64,8 @@ impl Known {
     pub fn on_decide(self, decision: Decision, started_ms: u64, horizon_ms: u64) -> OnDecide {
         match (self.decision, decision) {
             (Some(standing), _) => OnDecide::Stands(standing),
-            (None, _) if started_ms < horizon_ms => OnDecide::TooLate,
+            // The anchor of a parallel commit forgets no decision while its own vote is open, and the client may know of COMMIT.
+            (None, _) if started_ms < horizon_ms && !self.prepared => OnDecide::TooLate,
             (None, Decision::Commit(_)) if self.tombstone => OnDecide::Stands(Decision::Abort),
             (None, _) => OnDecide::Write,
         }
@@ -75,6 +76,8 @@ impl Known {
         match (decision, self.prepared) {
             (Decision::Commit(_), true) => OnFinish::Commit,
             (Decision::Commit(_), false) => OnFinish::Stands,
+            // A poll came late.
+            (Decision::Abort, false) if matches!(self.decision, Some(Decision::Commit(_))) => OnFinish::Stands,
             (Decision::Abort, false) if self.tombstone || started_ms < horizon_ms => OnFinish::Stands,
             // Not prepared either: its Prepare may still be on its way.
             (Decision::Abort, _) => OnFinish::Abort,

@@ -368,7 +368,8 @@ impl<'a> Apply<'a> {
             may_fold,
         } = step;
         match logged {
-            Logged::Prepare(attempt, parties) => self.prepare(attempt, parties, writes, locks),
+            Logged::Prepare(attempt, parties) => self.prepare((attempt, parties, None), writes, locks),
+            Logged::PrepareAt(attempt, parties, at) => self.prepare((attempt, parties, Some(at)), writes, locks),
             Logged::Decide(attempt, decision, parties) => self.decide(attempt, decision, parties, &writes),
             Logged::Finish(attempt, decision) => self.finish_step(attempt, decision, may_fold),
             Logged::ForgetByNumber(transactions) => {
@@ -406,8 +407,7 @@ impl<'a> Apply<'a> {
 
     fn prepare(
         &mut self,
-        attempt: Attempt,
-        parties: Parties,
+        (attempt, parties, timestamp): (Attempt, Parties, Option<Timestamp>),
         writes: Writes,
         locks: Bytes,
     ) -> Result<Outcome, TxnError> {
@@ -426,7 +426,7 @@ impl<'a> Apply<'a> {
             self.batch.put(
                 self.family,
                 &records::by_transaction(Record::Prepared, id),
-                &encode(&record)?,
+                &record.encode_at(timestamp)?,
             );
         }
         Ok(Outcome::Prepared(attempt, verdict))
@@ -446,9 +446,7 @@ impl<'a> Apply<'a> {
         };
         let mut known = self.known(id)?.0;
         if known.decision.is_none() {
-            let committed = records::committed(attempt.started_ms, id);
-            let timestamp = records::number_at(&self.family.newest(), &committed)?;
-            known.decision = timestamp.map(Decision::Commit);
+            known.decision = self.remembered(attempt)?;
         }
         let verdict = known.on_decide(decision, attempt.started_ms, self.horizon_ms());
         if verdict == OnDecide::Write {
@@ -470,9 +468,25 @@ impl<'a> Apply<'a> {
         Ok(Outcome::Decided(attempt, decision, parties, verdict))
     }
 
+    /// The commit of an attempt, if only that is remembered of it.
+    fn remembered(&self, attempt: Attempt) -> Result<Option<Decision>, TxnError> {
+        let committed = records::committed(attempt.started_ms, attempt.txn.0);
+        Ok(records::number_at(&self.family.newest(), &committed)?.map(Decision::Commit))
+    }
+
+    fn remember(&mut self, attempt: Attempt, timestamp: Timestamp) {
+        if attempt.started_ms >= self.horizon_ms() {
+            let committed = records::committed(attempt.started_ms, attempt.txn.0);
+            self.batch.put(self.family, &committed, &timestamp.to_be_bytes());
+        }
+    }
+
     fn finish_step(&mut self, attempt: Attempt, decision: Decision, may_fold: bool) -> Result<Outcome, TxnError> {
         let id = attempt.txn.0;
-        let (known, prepared) = self.known(id)?;
+        let (mut known, prepared) = self.known(id)?;
+        if decision == Decision::Abort && known.decision.is_none() {
+            known.decision = self.remembered(attempt)?;
+        }
         match (
             known.on_finish(decision, attempt.started_ms, self.horizon_ms()),
             decision,
@@ -481,6 +495,10 @@ impl<'a> Apply<'a> {
             (OnFinish::Commit, Decision::Commit(timestamp), Some(record)) => {
                 self.delete(Record::Prepared, id);
                 self.write(timestamp, &record.writes, may_fold)?;
+                // Or a late poll would leave a tombstone, which says that it aborted.
+                if record.parties.is_parallel() {
+                    self.remember(attempt, timestamp);
+                }
             }
             (OnFinish::Abort, ..) => {
                 self.delete(Record::Prepared, id);
@@ -505,10 +523,7 @@ impl<'a> Apply<'a> {
         self.delete(Record::Decision, id);
         match decision {
             _ if attempt.started_ms < self.horizon_ms() => {}
-            Decision::Commit(timestamp) => {
-                let committed = records::committed(attempt.started_ms, id);
-                self.batch.put(self.family, &committed, &timestamp.to_be_bytes());
-            }
+            Decision::Commit(timestamp) => self.remember(attempt, timestamp),
             Decision::Abort => self.put_tombstone(attempt),
         }
     }

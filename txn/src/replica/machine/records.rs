@@ -43,8 +43,8 @@ pub(crate) enum Record {
     TableVersion = 12,
     /// A known path of a column's documents, by table, column and path.
     Path = 13,
-    /// A commit in one phase, or one over several shards that was decided here and is finished everywhere, by the start of the
-    /// attempt and transaction; kept until the horizon.
+    /// A commit in one phase, or one over several shards that was decided here and is finished everywhere, or a parallel
+    /// commit that is finished here, by the start of the attempt and transaction; kept until the horizon.
     Committed = 14,
     /// The cluster: its uuid and settings.
     Cluster = 15,

@@ -405,6 +405,36 @@ fn a_decision_stands_until_the_horizon_though_its_record_is_forgotten() {
     check_forgotten(Logged::Forget(decided.into()));
 }
 
+#[test]
+fn a_parallel_commit_is_decided_beyond_the_horizon_and_a_late_poll_leaves_no_tombstone() {
+    let (mut log, replica) = (Log::default(), Replica::new());
+    let parties = Parties {
+        anchor: 1,
+        participants: vec![1, 2],
+    };
+    let get = |record, txn| {
+        let key = super::records::by_transaction(record, txn);
+        replica.family.newest().get(&key).unwrap().map(|bytes| bytes.to_vec())
+    };
+    let mut run = |body| replica.run(log.push(vec![body]));
+    let (old, young) = (attempt(1, 1_000), attempt(2, 3_000));
+    for attempt in [old, young] {
+        run(step(Logged::PrepareAt(attempt, parties.clone(), 90), Writes::default()));
+    }
+    let vote = get(super::Record::Prepared, 1).unwrap();
+    let (_, timestamp) = crate::replica::command::PreparedRecord::decode_at(&vote).unwrap();
+    assert_eq!((timestamp, vote.last()), (Some(90), Some(&90)));
+    run(Body::Horizon { started_ms: 2_000 });
+    run(step(
+        Logged::Decide(old, Decision::Commit(100), parties),
+        Writes::default(),
+    ));
+    assert!(get(super::Record::Decision, 1).is_some());
+    run(step(Logged::Finish(young, Decision::Commit(100)), Writes::default()));
+    run(step(Logged::Finish(young, Decision::Abort), Writes::default()));
+    assert_eq!(get(super::Record::Tombstone, 2), None);
+}
+
 /// Seconds of decisions are forgotten by one command, and all others wait for it.
 #[test]
 fn what_is_forgotten_need_not_be_read() {

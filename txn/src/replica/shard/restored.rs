@@ -28,7 +28,7 @@ pub(super) fn core(
 ) -> Result<Core, TxnError> {
     let (now_ms, mut prepared, mut decisions) = (clock_ms(), Vec::new(), Vec::new());
     for (_, record) in records::all(view, Record::Prepared)? {
-        prepared.push(decode::<PreparedRecord>(&record)?);
+        prepared.push(PreparedRecord::decode_at(&record)?);
     }
     for (_, record) in records::all(view, Record::Decision)? {
         let DecisionRecord {
@@ -40,13 +40,15 @@ pub(super) fn core(
     }
     let mut locks = Locks::new(config, epoch);
     let mut pending = Pending::default();
-    for record in &prepared {
+    for (record, _) in &prepared {
         // Its timestamp may be any: every snapshot waits for it.
         pending.mark(record.attempt.txn.0, 0, &record.writes);
         locks.restore(record.attempt, &record.locks, live)?;
     }
     let divided: Option<Divided> = records::get(view, &records::single(Record::Divided))?;
-    let parties = prepared.into_iter().map(|record| (record.attempt, record.parties));
+    let parties = prepared
+        .into_iter()
+        .map(|(record, at)| (record.attempt, record.parties, at));
     Ok(Core {
         locks,
         pending,

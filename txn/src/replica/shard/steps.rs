@@ -8,12 +8,13 @@ use std::sync::atomic::Ordering;
 
 use ahash::HashSet;
 use bytes::Bytes;
+use futures::FutureExt;
 
 use super::wakeups::Wakeups;
 use super::{Core, Shard};
 use crate::TxnError;
 use crate::commit::record::{OnDecide, OnPrepare};
-use crate::commit::{Action, Logged, Message, Reply};
+use crate::commit::{Action, Attempt, Logged, Message, Reply};
 use crate::coordinator::laps::Laps;
 use crate::locks::TxnId;
 use crate::replica::command::{Body, Decision, Epoch, Outcome, Step, TransactionId, Writes};
@@ -155,6 +156,18 @@ impl Shard {
                 let actions = core.anchor.on_ask(attempt, parties, from);
                 self.perform(core, actions, Writes::default(), Bytes::new(), effects);
             }
+            Message::Conclude(attempt, decision, parties) => {
+                let actions = core.anchor.on_conclude(attempt, decision, parties);
+                self.perform(core, actions, Writes::default(), Bytes::new(), effects);
+            }
+            Message::Poll(attempt, anchor) => {
+                let actions = core.participant.on_poll(attempt, anchor);
+                self.perform(core, actions, Writes::default(), Bytes::new(), effects);
+            }
+            Message::Polled(attempt, from, vote) => {
+                let actions = core.anchor.on_polled(attempt, from, vote);
+                self.perform(core, actions, Writes::default(), Bytes::new(), effects);
+            }
             Message::Acknowledge(attempt, from) => {
                 let actions = core.anchor.on_acknowledge(attempt, from);
                 self.perform(core, actions, Writes::default(), Bytes::new(), effects);
@@ -179,6 +192,10 @@ impl Shard {
             Outcome::Done => return,
             Outcome::Prepared(attempt, verdict) => {
                 tracing::debug!(shard = self.id, txn = attempt.txn.0, ?verdict, "prepared");
+                if verdict == OnPrepare::Refuse {
+                    // Its locks go now, so a repeated Prepare must not find the way open.
+                    core.locks.ended.insert(attempt.txn.0);
+                }
                 core.participant.on_prepared(attempt, verdict, clock_ms())
             }
             Outcome::Decided(attempt, decision, parties, verdict) => {
@@ -220,6 +237,9 @@ impl Shard {
                         effects,
                     );
                 }
+                Action::Draw(attempt) => {
+                    self.draw_for_vote(core, attempt, std::mem::take(&mut writes), locks.clone(), effects)
+                }
                 Action::Reply(attempt, reply) => effects.replies.push((attempt.txn, reply)),
                 Action::Send(to, message) => effects.messages.push((to, message)),
                 Action::Release(txn) => {
@@ -230,14 +250,62 @@ impl Shard {
         }
     }
 
+    /// Draws the timestamp of a vote for a parallel commit, and proposes the vote.
+    fn draw_for_vote(
+        self: &Arc<Self>,
+        core: &mut Core,
+        attempt: Attempt,
+        writes: Writes,
+        locks: Bytes,
+        effects: &mut Effects,
+    ) {
+        // Now, while the reason can still go back to the coordinator with the answer.
+        if let Err(error) = self.check_space_to_vote(&writes) {
+            effects.refused = Some(error);
+            core.locks.ended.insert(attempt.txn.0);
+            let actions = core.participant.on_drawn(attempt, None);
+            return self.perform(core, actions, writes, locks, effects);
+        }
+        if let Some(timestamp) = self.timestamps.draw_at_once() {
+            let actions = core.participant.on_drawn(attempt, Some(timestamp));
+            return self.perform(core, actions, writes, locks, effects);
+        }
+        let (shard, epoch) = (self.clone(), core.epoch);
+        self.live.remote.later(|node| async move {
+            let timestamp = node.draw().boxed().await.ok();
+            shard.await_lease().await;
+            let mut effects = Effects::default();
+            {
+                let mut core = shard.core();
+                if core.epoch != epoch {
+                    return;
+                }
+                if timestamp.is_none() {
+                    core.locks.ended.insert(attempt.txn.0);
+                }
+                let actions = core.participant.on_drawn(attempt, timestamp);
+                shard.perform(&mut core, actions, writes, locks, &mut effects);
+            }
+            effects.carry_out(&shard);
+        });
+    }
+
     /// Proposes a step. Once a commit is proposed, locked reads see it and its locks pass on (T4).
     fn log(self: &Arc<Self>, core: &mut Core, mut step: Step, effects: &mut Effects) {
         let logged = step.logged.clone();
         match logged {
-            Logged::Prepare(attempt, _) => {
+            Logged::Prepare(attempt, _) | Logged::PrepareAt(attempt, ..) => {
                 if let Err(error) = self.propose(core, Body::Step(step), None) {
                     effects.refused = Some(error);
                     self.on_outcome(core, Outcome::Prepared(attempt, OnPrepare::Refuse), effects);
+                }
+            }
+            // It has no writes, and passes no lock on. If it is not logged, the votes still stand, and the voters ask.
+            Logged::Decide(attempt, _, parties) if parties.is_parallel() => {
+                core.newest_step_ms = core.newest_step_ms.max(attempt.started_ms);
+                if let Err(error) = self.propose(core, Body::Step(step), None) {
+                    effects.refused = Some(error);
+                    core.anchor.on_refused(attempt, parties, clock_ms());
                 }
             }
             Logged::Decide(attempt, decision, parties) => {

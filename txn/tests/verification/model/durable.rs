@@ -38,6 +38,7 @@ pub struct Entry {
 pub struct Prepared {
     pub attempt: Attempt,
     pub parties: Parties,
+    pub at: Option<Timestamp>,
     pub writes: Vec<Write>,
     pub locks: Vec<(LockName, Mode)>,
 }
@@ -91,14 +92,19 @@ impl Durable {
                 may_fold,
             } => (logged, writes, locks, may_fold),
         };
+        let at = match logged {
+            Logged::PrepareAt(_, _, at) => Some(at),
+            _ => None,
+        };
         match logged {
-            Logged::Prepare(attempt, parties) => {
+            Logged::Prepare(attempt, parties) | Logged::PrepareAt(attempt, parties, _) => {
                 let verdict = self.of(attempt.txn).on_prepare(attempt.started_ms, 0);
                 if verdict == OnPrepare::Write {
                     self.known.entry(attempt.txn).or_default().prepared = true;
                     let prepared = Prepared {
                         attempt,
                         parties,
+                        at,
                         writes,
                         locks,
                     };
@@ -116,7 +122,8 @@ impl Durable {
                         self.rows.write(at, &writes, true);
                     }
                 }
-                (Some(attempt.txn), Outcome::Decided(attempt, decision, parties, verdict))
+                let completed = (!parties.is_parallel()).then_some(attempt.txn);
+                (completed, Outcome::Decided(attempt, decision, parties, verdict))
             }
             Logged::Finish(attempt, decision) => {
                 self.finish(attempt, decision, may_fold, scenario);
@@ -151,6 +158,7 @@ impl Durable {
             self.outcomes.insert(attempt.txn, decision);
             if let Decision::Commit(at) = decision {
                 self.rows.write(at, &prepared.writes, may_fold);
+                known.decision = prepared.at.map(|_| decision);
             }
         }
     }

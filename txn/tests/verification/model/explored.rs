@@ -104,6 +104,35 @@ fn everything_that_may_go_wrong() {
     explore("transfers, everything", scenario, &seen, STEPS_MAX);
 }
 
+#[test]
+fn parallel_commits_come_to_the_same_ends_with_reductions() {
+    let seen = [ALL_COMMIT];
+    explore_twice("parallel snapshots", scenario::snapshots().parallel(), &seen, 1_000);
+    let one = scenario::transfers().only(&[0]).parallel().with(EVERYTHING);
+    let ends = |reductions| {
+        let name = format!("a parallel transfer, everything, {reductions:?} reductions");
+        explore(&name, one.clone().reduced(reductions), &seen, STEPS_MAX).ends
+    };
+    assert_eq!(ends(Reductions::Some), ends(Reductions::All));
+}
+
+/// The client is answered with the last vote (R2), so a coordinator that dies later shows as a Conclude that is lost.
+#[test]
+fn parallel_commits_survive_everything_that_may_go_wrong() {
+    let seen = [ALL_COMMIT, SOMEBODY_ABORTS, OUTLIVES_LEADER];
+    let scenario = scenario::snapshots().parallel().reduced(Reductions::All);
+    let two = scenario.only(&[0, 2]).with(EVERYTHING);
+    explore("a parallel transfer and a snapshot, everything", two, &seen, STEPS_MAX);
+}
+
+#[test]
+#[ignore = "long: make soak"]
+fn long_exploration_of_a_parallel_commit_with_every_fault() {
+    let scenario = scenario::transfers().only(&[0]).parallel().with(EVERY_FAULT);
+    let name = "a parallel transfer, every fault";
+    explore(name, scenario.reduced(Reductions::All), &[ALL_COMMIT], long_steps());
+}
+
 /// All scenarios, with fewer reductions too; more faults; and with two transactions every fault there is.
 #[test]
 #[ignore = "long: make soak"]
@@ -143,6 +172,8 @@ fn walk_with_every_fault(seed: u64, steps: usize) {
         ..EVERY_FAULT
     };
     walk("one of each", scenario::one_of_each().with(faults), seed, steps);
+    let parallel = scenario::one_of_each().parallel().with(faults);
+    walk("one of each, in parallel", parallel, seed, steps);
 }
 
 /// Each rule switched off, while everything else may go wrong too. Two transactions are enough to show what it keeps out; a
@@ -171,8 +202,10 @@ fn miss_each_rule(long_steps: Option<usize>) {
         (Rule::Detection, EVERYTHING, [1, 2], EVERYTHING_ENDS),
         (Rule::FreshCores, A_PROPOSAL_IS_LOST, [0, 2], EVERYTHING_ENDS),
         (Rule::AskAgain, EVERYTHING, [0, 2], EVERYTHING_ENDS),
+        (Rule::Poll, EVERYTHING, [0, 3], CLIENTS_ARE_TOLD),
     ] {
-        let scenario = scenario::one_of_each().with(faults).without(rule);
+        let mut scenario = scenario::one_of_each().with(faults).without(rule);
+        scenario.is_parallel = rule == Rule::Poll;
         let (scenario, limit) = match long_steps {
             None => (scenario.only(&two), STEPS_MAX),
             Some(steps) => (scenario, steps),

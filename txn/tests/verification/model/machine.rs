@@ -265,10 +265,13 @@ impl Scenario {
             }
             Packet::ToShard(id, message) => {
                 let payload = state.payload(self, message.attempt().txn, id);
-                let newest = state.newest_snapshot();
-                self.at_shard(state, id, |shard, effects| {
-                    shard.deliver(message, payload, newest, self, effects);
-                });
+                let (newest, mut oracle) = (state.newest_snapshot(), state.timestamp);
+                let mut effects = Effects::default();
+                state
+                    .shard(id)
+                    .deliver(message, payload, (newest, &mut oracle), self, &mut effects);
+                state.timestamp = oracle;
+                self.settle(state, effects);
             }
         }
     }

@@ -51,10 +51,10 @@ fn tell(scenario: &Scenario, state: &State, hasher: &mut impl Hasher) {
         (&session.phase, session.answer, session.drawn).hash(hasher);
         let txn = TxnId(at as u64 + 1);
         let speaks = !session.is_over() || state.network.iter().any(|packet| brings_writes(packet, txn));
-        let has_committed = state
-            .shards
-            .iter()
-            .any(|shard| matches!(shard.durable.outcomes.get(&txn), Some(Decision::Commit(_))));
+        let has_committed = state.shards.iter().any(|shard| {
+            let has_voted = shard.durable.prepared.get(&txn).is_some_and(|vote| vote.at.is_some());
+            has_voted || matches!(shard.durable.outcomes.get(&txn), Some(Decision::Commit(_)))
+        });
         if speaks || has_committed || scenario.is_snapshot(at) {
             session.seen.hash(hasher);
         }

@@ -7,6 +7,7 @@ use txn::locks::TxnId;
 use super::machine::Happening;
 use super::rows::{List, Place};
 use super::scenario::{Access, End, Program, Scenario, Use};
+use super::shard::Shard;
 use super::state::{Phase, SHARDS, State};
 
 /// P1.
@@ -49,7 +50,7 @@ pub fn all() -> Vec<Property<Scenario>> {
         Property::always(NO_DIRTY_READ, no_dirty_read),
         Property::always(SNAPSHOTS, snapshots),
         Property::always(ABORT_STANDS, |_, state: &State| {
-            let is_zombie = |shard: &super::shard::Shard| {
+            let is_zombie = |shard: &Shard| {
                 shard
                     .durable
                     .prepared
@@ -119,6 +120,16 @@ fn committed(state: &State, at: usize) -> Option<Timestamp> {
     })
 }
 
+/// The timestamp of a parallel commit that has all its votes and no decision yet.
+fn voted(state: &State, at: usize) -> Option<Timestamp> {
+    let vote = |shard: &Shard| {
+        let vote = shard.durable.prepared.get(&txn(at))?;
+        vote.at.filter(|_| shard.decision(txn(at)).is_none())
+    };
+    let votes: Option<Vec<Timestamp>> = state.shards.iter().map(|shard| vote(shard)).collect();
+    votes?.into_iter().max()
+}
+
 fn is_committed(state: &State, at: usize) -> bool {
     committed(state, at).is_some() || matches!(state.sessions[at].answer, Some(Answer::Committed(_)))
 }
@@ -177,7 +188,7 @@ fn clients_are_told(scenario: &Scenario, state: &State) -> bool {
         .enumerate()
         .all(|(at, session)| match session.answer {
             Some(Answer::Committed(0)) => scenario.programs[at].shards().0.is_empty(),
-            Some(Answer::Committed(timestamp)) => committed(state, at) == Some(timestamp),
+            Some(Answer::Committed(timestamp)) => committed(state, at).or_else(|| voted(state, at)) == Some(timestamp),
             Some(Answer::Aborted) => committed(state, at).is_none(),
             Some(Answer::Unknown) | None => true,
         })

@@ -133,8 +133,16 @@ impl Scenario {
             Packet::ToShard(_, Message::Finish(_, Decision::Commit(_), _)) => true,
             Packet::ToShard(
                 _,
-                Message::Finish(..) | Message::Ask(..) | Message::Acknowledge(..) | Message::Release(..),
+                Message::Finish(..)
+                | Message::Ask(..)
+                | Message::Acknowledge(..)
+                | Message::Release(..)
+                | Message::Conclude(..)
+                | Message::Poll(..)
+                | Message::Polled(..),
             ) => false,
+            // A poll may still overtake it.
+            Packet::ToShard(_, Message::Prepare(_, parties)) if parties.is_parallel() => false,
             Packet::ToShard(..) | Packet::OnePhase(..) => self.stands(state, packet.attempt().txn),
             Packet::ToCoordinator(..) => false,
         };
@@ -170,12 +178,19 @@ impl Scenario {
             Packet::ToShard(id, Message::Mark(..)) | Packet::OnePhase(id, _) => {
                 shard(id).decision(txn).is_some() || is_refused(id)
             }
+            // The coordinator of a parallel commit learns of an ABORT by the refusal.
+            Packet::ToShard(id, Message::Prepare(_, parties)) if parties.is_parallel() => is_refused(id),
             Packet::ToShard(id, Message::Prepare(..)) => shard(id).has_finished(txn, Decision::Abort) || is_refused(id),
             Packet::ToShard(_, Message::Confirm(_)) => state.sessions[session_of(txn)].is_over(),
             // The anchor's first decision stands, and it has told all participants.
             Packet::ToShard(id, Message::Decide(..) | Message::Ask(..)) => shard(id).decision(txn).is_some(),
+            Packet::ToShard(id, Message::Conclude(..)) => {
+                shard(id).decision(txn).is_some() && state.sessions[session_of(txn)].is_over()
+            }
+            Packet::ToShard(_, Message::Poll(_, anchor)) => shard(anchor).decision(txn).is_some(),
             Packet::ToShard(id, Message::Finish(_, decision, _)) => shard(id).has_finished(txn, *decision),
-            Packet::ToShard(_, Message::Acknowledge(..) | Message::Release(_)) | Packet::ToCoordinator(..) => false,
+            Packet::ToShard(_, Message::Acknowledge(..) | Message::Release(_) | Message::Polled(..))
+            | Packet::ToCoordinator(..) => false,
         }
     }
 

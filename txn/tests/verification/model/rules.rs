@@ -25,11 +25,13 @@ pub enum Rule {
     FreshCores,
     /// P4: who waits too long asks again, and decisions are told again until all have acknowledged.
     AskAgain,
+    /// P7: an anchor that is asked about a parallel commit looks for its votes.
+    Poll,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Rule; 11] = [
+    pub const ALL: [Rule; 12] = [
         Rule::Epoch,
         Rule::Order,
         Rule::MarkThenDraw,
@@ -41,5 +43,6 @@ impl Rule {
         Rule::Detection,
         Rule::FreshCores,
         Rule::AskAgain,
+        Rule::Poll,
     ];
 }

@@ -144,6 +144,8 @@ pub struct Scenario {
     pub off: Option<Rule>,
     /// Which steps are taken at once instead of one by one.
     pub reductions: Reductions,
+    /// Whether transactions commit in parallel where they can.
+    pub is_parallel: bool,
     /// Collects what it comes to in the end, if somebody wants to know.
     pub ends: Option<Arc<Mutex<BTreeSet<End>>>>,
 }
@@ -157,6 +159,12 @@ impl Scenario {
     /// The same with a rule switched off.
     pub fn without(mut self, rule: Rule) -> Scenario {
         self.off = Some(rule);
+        self
+    }
+
+    /// The same with parallel commits.
+    pub fn parallel(mut self) -> Scenario {
+        self.is_parallel = true;
         self
     }
 
@@ -198,6 +206,7 @@ fn scenario(programs: Vec<Program>) -> Scenario {
         faults: Faults::NONE,
         off: None,
         reductions: Reductions::None,
+        is_parallel: false,
         ends: None,
     }
 }
@@ -265,7 +274,7 @@ pub fn one_of_each() -> Scenario {
 }
 
 /// All scenarios by name.
-pub fn all() -> [(&'static str, Scenario); 7] {
+pub fn all() -> [(&'static str, Scenario); 10] {
     [
         ("one-of-each", one_of_each()),
         ("transfers", transfers()),
@@ -274,5 +283,8 @@ pub fn all() -> [(&'static str, Scenario); 7] {
         ("one-document", one_document()),
         ("hot-path", hot_path()),
         ("handed-over", handed_over()),
+        ("parallel-transfers", transfers().parallel()),
+        ("parallel-snapshots", snapshots().parallel()),
+        ("parallel-document", one_document().parallel()),
     ]
 }

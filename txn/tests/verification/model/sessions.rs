@@ -106,6 +106,7 @@ impl Scenario {
             written,
             readers,
             confirm: self.keeps(Rule::Confirm),
+            is_parallel: self.is_parallel,
         };
         if !self.keeps(Rule::MarkThenDraw) {
             state.timestamp += 1;

@@ -294,7 +294,11 @@ impl Shard {
             self.on_its_way.insert(*txn, marked);
         }
         let votes = self.durable.prepared.values();
-        self.participant = Participant::new(self.id, votes.map(|vote| (vote.attempt, vote.parties.clone())), 0);
+        self.participant = Participant::new(
+            self.id,
+            votes.map(|vote| (vote.attempt, vote.parties.clone(), vote.at)),
+            0,
+        );
         self.anchor = Anchor::new(self.id, self.durable.decisions.values().cloned(), 0);
     }
 
@@ -425,7 +429,7 @@ impl Shard {
         &mut self,
         message: Message,
         payload: Payload,
-        newest: Timestamp,
+        (newest, oracle): (Timestamp, &mut Timestamp),
         scenario: &Scenario,
         effects: &mut Effects,
     ) {
@@ -434,9 +438,16 @@ impl Shard {
             Message::Prepare(attempt, parties) => {
                 let (locks, on_its_way) = (&mut self.locks, &mut self.on_its_way);
                 let writes = payload.writes.clone();
-                self.participant.on_prepare(attempt, parties, || {
+                let actions = self.participant.on_prepare(attempt, parties, || {
                     seal(locks, on_its_way, attempt, stands, writes, newest, scenario)
-                })
+                });
+                // A timestamp that comes late is that of a Prepare that came late; `txn/core` simulates the wait.
+                if actions == [Action::Draw(attempt)] {
+                    *oracle += 1;
+                    self.participant.on_drawn(attempt, Some(*oracle))
+                } else {
+                    actions
+                }
             }
             Message::Mark(attempt, parties) => {
                 let (locks, on_its_way) = (&mut self.locks, &mut self.on_its_way);
@@ -448,6 +459,12 @@ impl Shard {
             Message::Confirm(attempt) => vec![Action::Reply(attempt, Reply::Confirmed(self.id, stands))],
             Message::Decide(attempt, timestamp, parties) => self.anchor.on_decide(attempt, timestamp, parties),
             Message::Finish(attempt, decision, anchor) => self.participant.on_finish(attempt, decision, anchor),
+            Message::Ask(attempt, parties, _) if parties.is_parallel() && !scenario.keeps(Rule::Poll) => {
+                self.anchor.on_conclude(attempt, Decision::Abort, parties)
+            }
+            Message::Conclude(attempt, decision, parties) => self.anchor.on_conclude(attempt, decision, parties),
+            Message::Poll(attempt, anchor) => self.participant.on_poll(attempt, anchor),
+            Message::Polled(attempt, from, vote) => self.anchor.on_polled(attempt, from, vote),
             Message::Ask(attempt, parties, from) => self.anchor.on_ask(attempt, parties, from),
             Message::Acknowledge(attempt, from) => self.anchor.on_acknowledge(attempt, from),
             Message::Release(attempt) => {
@@ -528,6 +545,7 @@ impl Shard {
                 Action::Propose(logged) => self.log(logged, std::mem::take(&mut writes), scenario, effects),
                 Action::Reply(attempt, reply) => effects.packets.push(Packet::ToCoordinator(attempt, reply)),
                 Action::Send(to, message) => effects.packets.push(Packet::ToShard(to, message)),
+                Action::Draw(_) => unreachable!("it is drawn as the Prepare is delivered"),
                 Action::Release(txn) => {
                     let is_proposed = |on_its_way: &OnItsWay| matches!(on_its_way.stage, Stage::Proposed { .. });
                     if !self.on_its_way.get(&txn).is_some_and(is_proposed) {
@@ -547,11 +565,14 @@ impl Shard {
             may_fold,
         };
         match &logged {
-            Logged::Prepare(attempt, _) => {
+            Logged::Prepare(attempt, _) | Logged::PrepareAt(attempt, ..) => {
                 let locks = self.locks.table().locks_of(attempt.txn).into_iter();
                 let locks = locks.map(|lock| (lock.name, lock.mode)).collect();
                 let body = step(locks, writes, false);
                 self.propose(body);
+            }
+            Logged::Decide(_, _, parties) if parties.is_parallel() => {
+                self.propose(step(Vec::new(), Vec::new(), true));
             }
             Logged::Decide(attempt, decision, _) => {
                 if *decision == Decision::Abort {

@@ -1,9 +1,10 @@
 //! State: sessions, shards and a network that delivers in any order.
 //!
 //! Most messages stay in the network for ever once they are sent, so each may come late and as often as it likes (the set of
-//! messages only grows, as in the TLA⁺ specification of two-phase commit). Finish, Ask and Acknowledge are answered with new
-//! proposals or messages each time: they are taken out, and come twice as a fault that is counted. With `reductions` only
-//! answers, Release and Acknowledge are taken out, and everything else comes as often as it likes.
+//! messages only grows, as in the TLA⁺ specification of two-phase commit). Finish, Ask, Acknowledge and the messages of
+//! parallel commits are answered with new proposals or messages each time: they are taken out, and come twice as a fault that is
+//! counted. With `reductions` only answers, Release and Acknowledge are taken out, and everything else comes as often as it
+//! likes.
 
 use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
@@ -34,8 +35,9 @@ impl Packet {
     /// Whether it stays in the network when it is delivered.
     pub fn stays(&self, scenario: &Scenario) -> bool {
         match self {
-            Packet::ToShard(_, Message::Finish(..) | Message::Ask(..)) => scenario.is_reduced(),
-            Packet::ToShard(_, Message::Acknowledge(..)) => false,
+            Packet::ToShard(_, Message::Finish(..) | Message::Ask(..) | Message::Poll(..)) => scenario.is_reduced(),
+            Packet::ToShard(_, Message::Acknowledge(..) | Message::Polled(..)) => false,
+            Packet::ToShard(_, Message::Conclude(..)) => scenario.is_reduced(),
             Packet::ToShard(_, Message::Release(..)) | Packet::ToCoordinator(..) => !scenario.is_reduced(),
             Packet::ToShard(..) | Packet::OnePhase(..) => true,
         }

@@ -1,7 +1,7 @@
 //! The language of the golden scripts.
 //!
 //! ```text
-//! begin t1 written=1/2/3 readers=4 confirm     shard 1 is the anchor
+//! begin t1 written=1/2/3 readers=4 confirm     shard 1 is the anchor; `parallel` in place of `confirm`
 //! deliver Prepare 2 | lose Ack 1 | repeat …    the first message of that kind (to that shard; 0 is the coordinator)
 //! apply 2                                      the oldest proposal of shard 2
 //! settle                                       everything that can happen, in order
@@ -51,8 +51,16 @@ fn describe(packet: &Packet) -> (&'static str, ShardId, String) {
                 Message::Ask(attempt, _, from) => ("Ask", attempt, format!(" from {from}")),
                 Message::Acknowledge(attempt, from) => ("Acknowledge", attempt, format!(" from {from}")),
                 Message::Release(attempt) => ("Release", attempt, String::new()),
+                Message::Conclude(attempt, decided, _) => ("Conclude", attempt, format!(" {}", decision(decided))),
+                Message::Poll(attempt, _) => ("Poll", attempt, String::new()),
+                Message::Polled(attempt, from, Some(at)) => ("Polled", attempt, format!(" at {at} by {from}")),
+                Message::Polled(attempt, from, None) => ("Polled", attempt, format!(" never by {from}")),
             };
             (kind, *to, format!("{kind} t{}{more} → {to}", attempt.txn))
+        }
+        Packet::Drawn(to, attempt, at) => {
+            let at = at.map_or("nothing".into(), |at| at.to_string());
+            ("Drawn", *to, format!("Drawn {at} for t{} → {to}", attempt.txn))
         }
         Packet::ToCoordinator(attempt, reply) => {
             let (kind, more) = match reply {
@@ -62,6 +70,7 @@ fn describe(packet: &Packet) -> (&'static str, ShardId, String) {
                     "Confirmed",
                     format!(" {} by {from}", if *stands { "yes" } else { "no" }),
                 ),
+                Reply::VotedAt(from, at) => ("Voted", format!(" at {at} by {from}")),
                 Reply::TooLate => ("TooLate", String::new()),
                 Reply::Decided(decided) => ("Decided", format!(" {}", decision(decided))),
             };
@@ -73,6 +82,7 @@ fn describe(packet: &Packet) -> (&'static str, ShardId, String) {
 fn proposal(command: &Logged) -> String {
     match command {
         Logged::Prepare(attempt, _) => format!("Prepare t{}", attempt.txn),
+        Logged::PrepareAt(attempt, _, at) => format!("Prepare t{} at {at}", attempt.txn),
         Logged::Decide(attempt, decided, _) => format!("Decide t{} {}", attempt.txn, decision(decided)),
         Logged::Finish(attempt, decided) => format!("Finish t{} {}", attempt.txn, decision(decided)),
         Logged::Forget(decided) => format!("Forget {}", list(decided.iter().map(|(attempt, _)| &attempt.txn))),
@@ -157,7 +167,7 @@ impl Runner for Script {
         match command.name.as_str() {
             "begin" => {
                 let txn = txn(arguments.next_pos())?;
-                let confirm = arguments.next_pos() == Some("confirm");
+                let way = arguments.next_pos();
                 let written = shards(arguments.take_key("written"))?;
                 let readers = shards(arguments.take_key("readers"))?;
                 world.begin(
@@ -165,7 +175,8 @@ impl Runner for Script {
                     Plan {
                         written,
                         readers,
-                        confirm,
+                        confirm: way == Some("confirm"),
+                        is_parallel: way == Some("parallel"),
                     },
                 );
             }
@@ -176,7 +187,7 @@ impl Runner for Script {
             }
             "lose" => {
                 let at = self.find(command)?;
-                self.world.network.remove(at);
+                self.world.lose(at);
             }
             "repeat" => {
                 let at = self.find(command)?;

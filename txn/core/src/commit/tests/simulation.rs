@@ -15,6 +15,7 @@ enum Step {
         written: Vec<ShardId>,
         readers: Vec<ShardId>,
         confirm: bool,
+        is_parallel: bool,
     },
     Deliver(prop::sample::Index),
     Lose(prop::sample::Index),
@@ -32,14 +33,17 @@ enum Step {
 fn step(faults: bool) -> BoxedStrategy<Step> {
     let shard = 1..=SHARDS;
     let shards = prop::sample::subsequence((1..=SHARDS).collect::<Vec<_>>(), 0..=SHARDS as usize);
-    let begin = (shards.prop_shuffle(), 0..=SHARDS as usize, any::<bool>()).prop_map(|(shards, written, confirm)| {
-        let (written, readers) = shards.split_at(written.min(shards.len()));
-        Step::Begin {
-            written: written.to_vec(),
-            readers: readers.to_vec(),
-            confirm,
-        }
-    });
+    let begin = (shards.prop_shuffle(), 0..=SHARDS as usize, any::<[bool; 2]>()).prop_map(
+        |(shards, written, [confirm, is_parallel])| {
+            let (written, readers) = shards.split_at(written.min(shards.len()));
+            Step::Begin {
+                written: written.to_vec(),
+                readers: readers.to_vec(),
+                confirm,
+                is_parallel,
+            }
+        },
+    );
     let index = any::<prop::sample::Index>;
     let orderly = prop_oneof![
         3 => begin,
@@ -73,6 +77,7 @@ fn play(steps: Vec<Step>) -> World {
                 written,
                 readers,
                 confirm,
+                is_parallel,
             } => {
                 world.begin(
                     TxnId(next),
@@ -80,6 +85,7 @@ fn play(steps: Vec<Step>) -> World {
                         written,
                         readers,
                         confirm,
+                        is_parallel,
                     },
                 );
                 next += 1;
@@ -88,7 +94,7 @@ fn play(steps: Vec<Step>) -> World {
                 let packet = world.network.remove(at.index(packets));
                 world.deliver(packet);
             }
-            Step::Lose(at) if packets > 0 => drop(world.network.remove(at.index(packets))),
+            Step::Lose(at) if packets > 0 => world.lose(at.index(packets)),
             Step::Repeat(at) if packets > 0 => {
                 let packet = world.network[at.index(packets)].clone();
                 world.network.push(packet);

@@ -12,13 +12,15 @@ use crate::locks::{Incarnation, TxnId};
 pub(super) enum Packet {
     ToShard(ShardId, Message),
     ToCoordinator(Attempt, Reply),
+    /// A timestamp for a vote; if it is lost, the shard learns that there is none.
+    Drawn(ShardId, Attempt, Option<Timestamp>),
 }
 
 /// What a shard has logged and applied.
 #[derive(Default)]
 pub(super) struct Durable {
     pub(super) known: BTreeMap<TxnId, Known>,
-    pub(super) prepared: BTreeMap<TxnId, (Attempt, Parties)>,
+    pub(super) prepared: BTreeMap<TxnId, (Attempt, Parties, Option<Timestamp>)>,
     pub(super) decisions: BTreeMap<TxnId, (Attempt, Decision, Parties)>,
     /// Decisions of which only `known` remembers something, and when their attempts began.
     forgotten: BTreeMap<TxnId, u64>,
@@ -151,7 +153,14 @@ impl World {
             match action {
                 Action::Propose(command) => {
                     let shard = self.shard(id);
-                    if let Logged::Prepare(attempt, _) | Logged::Decide(attempt, Decision::Commit(_), _) = &command {
+                    let needs_locks = match &command {
+                        Logged::Prepare(attempt, _) | Logged::PrepareAt(attempt, ..) => Some(attempt),
+                        Logged::Decide(attempt, Decision::Commit(_), parties) if !parties.is_parallel() => {
+                            Some(attempt)
+                        }
+                        _ => None,
+                    };
+                    if let Some(attempt) = needs_locks {
                         assert!(
                             shard.locks.contains(&attempt.txn),
                             "P6: t{} without its locks",
@@ -163,7 +172,18 @@ impl World {
                 Action::Reply(attempt, reply) => self.network.push(Packet::ToCoordinator(attempt, reply)),
                 Action::Send(to, message) => self.network.push(Packet::ToShard(to, message)),
                 Action::Release(txn) => self.shard(id).release(txn),
+                Action::Draw(attempt) => {
+                    self.timestamp += 1;
+                    self.network.push(Packet::Drawn(id, attempt, Some(self.timestamp)));
+                }
             }
+        }
+    }
+
+    /// Loses a message.
+    pub(super) fn lose(&mut self, at: usize) {
+        if let Packet::Drawn(id, attempt, _) = self.network.remove(at) {
+            self.network.push(Packet::Drawn(id, attempt, None));
         }
     }
 
@@ -174,6 +194,10 @@ impl World {
             Packet::ToCoordinator(attempt, reply) => {
                 let tasks = self.coordinator(attempt.txn, |coordinator| coordinator.on_reply(reply));
                 self.perform(attempt, tasks);
+            }
+            Packet::Drawn(id, attempt, timestamp) => {
+                let actions = self.shard(id).participant.on_drawn(attempt, timestamp);
+                self.act(id, actions);
             }
             Packet::ToShard(id, message) => {
                 let shard = self.shard(id);
@@ -204,6 +228,11 @@ impl World {
                     }
                     Message::Ask(attempt, parties, from) => shard.anchor.on_ask(attempt, parties, from),
                     Message::Acknowledge(attempt, from) => shard.anchor.on_acknowledge(attempt, from),
+                    Message::Conclude(attempt, decision, parties) => {
+                        shard.anchor.on_conclude(attempt, decision, parties)
+                    }
+                    Message::Poll(attempt, anchor) => shard.participant.on_poll(attempt, anchor),
+                    Message::Polled(attempt, from, vote) => shard.anchor.on_polled(attempt, from, vote),
                     Message::Release(attempt) => {
                         let actions = shard.anchor.on_release(attempt);
                         if !shard.sealed.contains(&attempt.txn) {
@@ -226,7 +255,11 @@ impl World {
         };
         let actions = match command {
             Logged::Prepare(attempt, parties) => {
-                let verdict = shard.durable.prepare(attempt, parties);
+                let verdict = shard.durable.prepare(attempt, parties, None);
+                shard.participant.on_prepared(attempt, verdict, now_ms)
+            }
+            Logged::PrepareAt(attempt, parties, at) => {
+                let verdict = shard.durable.prepare(attempt, parties, Some(at));
                 shard.participant.on_prepared(attempt, verdict, now_ms)
             }
             Logged::Decide(attempt, decision, parties) => {
@@ -254,7 +287,8 @@ impl World {
         let log: Vec<Logged> = shard.log.drain(..).take(kept).collect();
         for command in log {
             match command {
-                Logged::Prepare(attempt, parties) => drop(shard.durable.prepare(attempt, parties)),
+                Logged::Prepare(attempt, parties) => drop(shard.durable.prepare(attempt, parties, None)),
+                Logged::PrepareAt(attempt, parties, at) => drop(shard.durable.prepare(attempt, parties, Some(at))),
                 Logged::Decide(attempt, decision, parties) => drop(shard.durable.decide(attempt, decision, parties)),
                 Logged::Finish(attempt, decision) => shard.durable.finish(attempt, decision),
                 Logged::Forget(decided) => shard.durable.forget(decided),
@@ -347,8 +381,12 @@ impl World {
                 Some(Answer::Committed(0)) => assert!(plan.written.is_empty(), "P2: t{txn} wrote"),
                 Some(Answer::Committed(timestamp)) => {
                     let decided = self.shards[&plan.written[0]].durable.outcome.get(&txn);
+                    // Until a parallel commit is decided, its votes stand for the decision.
+                    let vote = |shard| self.shards[shard].durable.prepared.get(&txn)?.2;
+                    let votes: Option<Vec<Timestamp>> = plan.written.iter().map(vote).collect();
+                    let voted = votes.and_then(|votes| votes.into_iter().max()).map(Decision::Commit);
                     assert_eq!(
-                        decided,
+                        decided.or(voted.as_ref()),
                         Some(&Decision::Commit(*timestamp)),
                         "P2: t{txn} was told it committed"
                     );
@@ -456,11 +494,11 @@ impl Durable {
         self.known.get(&txn).copied().unwrap_or_default()
     }
 
-    fn prepare(&mut self, attempt: Attempt, parties: Parties) -> OnPrepare {
+    fn prepare(&mut self, attempt: Attempt, parties: Parties, at: Option<Timestamp>) -> OnPrepare {
         let verdict = self.of(attempt.txn).on_prepare(attempt.started_ms, self.horizon_ms);
         if verdict == OnPrepare::Write {
             self.known.entry(attempt.txn).or_default().prepared = true;
-            self.prepared.insert(attempt.txn, (attempt, parties));
+            self.prepared.insert(attempt.txn, (attempt, parties, at));
         }
         verdict
     }
@@ -487,10 +525,23 @@ impl Durable {
         }
         let was_prepared = std::mem::take(&mut known.prepared);
         known.tombstone = verdict == OnFinish::Abort;
-        self.prepared.remove(&attempt.txn);
+        let is_parallel = self.prepared.remove(&attempt.txn).is_some_and(|vote| vote.2.is_some());
+        if is_parallel && verdict == OnFinish::Commit {
+            known.decision = Some(decision);
+        }
+        assert!(
+            !known.tombstone
+                || self
+                    .outcome
+                    .get(&attempt.txn)
+                    .is_none_or(|outcome| *outcome == Decision::Abort),
+            "a shard that committed remembers ABORT"
+        );
         if was_prepared {
             let before = self.outcome.insert(attempt.txn, decision);
-            assert_eq!(before, None, "P5: a transaction finishes once on a shard");
+            let decided = self.decisions.get(&attempt.txn).map(|(_, decided, _)| *decided);
+            assert_eq!(before, decided, "P5: a transaction finishes once on a shard");
+            assert!(before.is_none_or(|before| before == decision), "P3: one decision");
         }
     }
 
