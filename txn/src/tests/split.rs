@@ -268,9 +268,7 @@ async fn a_large_commit_that_a_split_waited_for_is_copied_before_the_cut() {
     }
     let shard = fixture.node.inner.local_leader(3).unwrap();
     fixture.node.split_shard(3).await.unwrap();
-    while !shard.facts.copies.is_ready() {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    super::planned::split_waits_for(&fixture.node, 3, transaction.id()).await;
     transaction.commit().await.unwrap();
     wait_for_shards(&fixture.node, 5).await;
     assert!(!shard.facts.copies.was_behind_at_cut.load(Ordering::Acquire));
