@@ -415,9 +415,16 @@ fn a_compaction_reports_damage() {
     let table = fill(&engine, 7);
     flip(&table, size(&table) / 2);
     // The fourth file of level 0 starts a compaction.
-    for _ in 0..3 {
+    for _ in 0..2 {
         fill(&engine, 7);
     }
+    put(&engine, 7, "key150", "last");
+    // The compaction may fail before this returns.
+    let flushed = engine.flush(&engine.family(7).unwrap());
+    assert!(
+        matches!(flushed, Ok(()) | Err(EngineError::Corrupted(_))),
+        "{flushed:?}"
+    );
     let _scrub = engine.scrub(scrub_options(None)).unwrap();
     let damage = await_damage(&engine);
     assert_eq!((damage.shard(), damage.file), (Some(7), table));

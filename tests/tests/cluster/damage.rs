@@ -97,13 +97,21 @@ async fn a_table_file_that_is_corrupted_under_a_running_node_is_replaced() -> Re
     let fill = "CREATE TABLE IF NOT EXISTS bulk AS SELECT md5(i::text) FROM generate_series(1, 4000) i";
     eventually(async || Ok(cluster.connect(1).await?.batch_execute(fill).await?)).await?;
     cluster.compare_replicas().await?;
-    // The rows are in table files after this, and not in the cache.
-    cluster.stop(2).await?;
-    cluster.restart(2).await?;
-    corrupt_tables(&cluster, 2)?;
-    // This reads all of its replicas. It fails, or the node is restarting already.
-    let _ = cluster.get(2, "/admin/digests").await;
-    let damage = rebuilt(&cluster, 2, 1).await?;
+    let mut rebuild_count = 0;
+    // A compaction or a scan may have read a file before it is corrupted. Then no damage is left, or none is seen.
+    for _ in 0..5 {
+        // The rows are in table files after this, and not in the cache.
+        cluster.stop(2).await?;
+        cluster.restart(2).await?;
+        let (_, health) = cluster.get(2, "/health").await?;
+        rebuild_count = health["rebuilds"]["count"].as_u64().unwrap_or(0);
+        corrupt_tables(&cluster, 2)?;
+        // This reads all of its replicas. It fails, or the node is restarting already.
+        if !matches!(cluster.get(2, "/admin/digests").await, Ok((200, _))) {
+            break;
+        }
+    }
+    let damage = rebuilt(&cluster, 2, rebuild_count + 1).await?;
     ensure!(damage.contains(".sst"), "{damage}");
     ledger.verify_healed(&cluster, 2).await?;
     cluster.finish().await
