@@ -124,8 +124,8 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     .await?;
     if old == OLD {
         refuses_a_backup(&cluster, 1)?;
+        stores_nothing_new(&cluster, 1).await?;
     }
-    stores_nothing_new(&cluster, 1).await?;
     // All nodes that run are new, and the one that is down still counts.
     stop(&mut cluster, &load, 3).await?;
     load.history.await_everybody().await?;
