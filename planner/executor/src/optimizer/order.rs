@@ -133,7 +133,7 @@ pub(crate) fn flatten(rel: Rel, inputs: &mut Vec<Rel>, conditions: &mut Vec<Expr
     }
 }
 
-pub(super) fn is_equality(condition: &Expr) -> bool {
+pub(crate) fn is_equality(condition: &Expr) -> bool {
     match &condition.kind {
         ExprKind::Call { function, args } => args.len() == 2 && plain_comparison(function) == Some(Comparison::Equal),
         _ => false,

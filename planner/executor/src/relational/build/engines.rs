@@ -4,6 +4,8 @@ use super::Builder;
 use crate::bound::visit::for_each_own_expr;
 use crate::bound::{Expr, Rel};
 use crate::optimizer::estimate::{FETCH_COST, filtered_scan, rows_of_table};
+use crate::optimizer::order::is_equality;
+use crate::optimizer::selectivity::conjuncts_of;
 use crate::relational::adaptive::{COLUMNAR_ROWS_MIN, EngineCosts};
 
 /// The cost of something for one row: in the row engine, and in the columnar engine.
@@ -14,6 +16,9 @@ const SCANNED: PerRow = PerRow(5.0, 5.0);
 /// A row that a scan returns.
 const RETURNED: PerRow = PerRow(80.0, 5.0);
 const FETCHED: PerRow = PerRow(1000.0, 1050.0);
+/// Rows of a table from which on most look-ups miss the caches, and what they cost then, as a multiple.
+const UNCACHED_ROWS_MIN: f64 = 1e6;
+const UNCACHED_FACTOR: f64 = 10.0;
 const LOOKED_UP: PerRow = PerRow(2000.0, 0.0);
 const HASHED: PerRow = PerRow(200.0, 25.0);
 const PROBED: PerRow = PerRow(80.0, 8.0);
@@ -94,10 +99,27 @@ impl Builder<'_> {
         costs.rows += right_rows * HASHED.0 + left_rows * PROBED.0;
         costs.columns += left_rows.min(right_rows) * HASHED.1 + left_rows.max(right_rows) * PROBED.1;
         if left_rows <= self.estimator.lookup_rows_max(right) && self.can_look_up(left, right, on) {
-            costs.rows = before + left_rows * LOOKED_UP.0 + rows * FETCHED.0 / 2.0;
+            costs.rows = before + self.lookup_cost(left_rows, right, on, rows);
             costs.avoided_rows += self.estimator.read_cost(right);
         }
         costs.add(rows, JOINED);
         Some(())
+    }
+
+    /// The cost of looking up partners. Every row with the key is fetched, also those that other conditions then reject.
+    fn lookup_cost(&self, left_rows: f64, right: &Rel, on: Option<&Expr>, joined_rows: f64) -> f64 {
+        let table_rows = filtered_scan(right).map_or(0.0, |(scan, _)| rows_of_table(&scan.table));
+        let conjuncts = on.map(conjuncts_of).unwrap_or_default().iter();
+        let keys: Vec<Expr> = conjuncts.filter(|conjunct| is_equality(conjunct)).cloned().collect();
+        let fetched = match self.estimator.knows_join(&keys) {
+            true => joined_rows.max(left_rows * table_rows * self.estimator.selectivity(&keys)),
+            false => joined_rows,
+        };
+        let factor = if table_rows < UNCACHED_ROWS_MIN {
+            1.0
+        } else {
+            UNCACHED_FACTOR
+        };
+        (left_rows * LOOKED_UP.0 + fetched * FETCHED.0 / 2.0) * factor
     }
 }
