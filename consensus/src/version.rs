@@ -51,11 +51,13 @@ impl Version {
     pub const V16: Version = Version(16);
     /// Adds parallel commits. Format 12.
     pub const V17: Version = Version(17);
+    /// Adds PL/pgSQL, triggers, row security, and more types and extensions. Format 13.
+    pub const V18: Version = Version(18);
 
     /// The oldest version that this binary runs.
     pub const OLDEST: Version = Version::V13;
     /// The newest version that this binary runs.
-    pub const NEWEST: Version = Version::V17;
+    pub const NEWEST: Version = Version::V18;
 
     /// The format of a data directory that may hold what this version writes.
     pub fn format(self) -> u32 {
@@ -64,7 +66,8 @@ impl Version {
             14 => 9,
             15 => 10,
             16 => 11,
-            17.. => 12,
+            17 => 12,
+            18.. => 13,
         }
     }
 }

@@ -108,6 +108,11 @@ impl Prepared {
         matches!(self.data_plan(), Some(DataPlan::Query(_) | DataPlan::Modify(..)))
     }
 
+    /// Whether it is CALL.
+    pub fn is_call(&self) -> bool {
+        matches!(&*self.plan, Plan::Data(statement) if statement.is_call())
+    }
+
     /// Whether it is a query that modifies data in its WITH.
     pub fn modifies_within(&self) -> bool {
         matches!(self.data_plan(), Some(DataPlan::Query(planned)) if planned.query.rel.modifies())
@@ -198,7 +203,7 @@ impl Planner {
         let extensions = Extensions {
             columnar: &Columnar,
             system: &System,
-            refresh: |executor, context, parsed, command| ddl::run(executor, context, parsed, command, &[]),
+            define: ddl::run,
         };
         let planner = Arc::new(Planner {
             executor: Executor::open(node, extensions).await?,

@@ -29,6 +29,7 @@ pub use cluster::join as network;
 pub use consensus::{NodeId, Service, ServiceId, Timing, Transport, TransportError, Version, threads};
 pub use coordinator::column_feed::{ColumnFeed, ColumnValue};
 pub use coordinator::live::NameLocks;
+pub use coordinator::nested::{CommandId, Suspended};
 pub use coordinator::reading::LockedRead;
 pub use coordinator::rehearsal::{CommitPlan, Rehearsal, RehearsedLock};
 pub use coordinator::selection::{Conditions, OpenFilter, RowFilter, Selection};

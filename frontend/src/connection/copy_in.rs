@@ -160,11 +160,8 @@ impl Connection {
         {
             return Err(acl::denied("schema", &schema.name));
         }
-        if !catalog.may(self.shared.current_user_oid(), relation.guarded(), acl::INSERT) {
-            return Err(acl::denied(relation.word(), &relation.name));
-        }
         check_kind(&relation)?;
-        let columns = match columns {
+        let columns: Vec<_> = match columns {
             Some(names) => named_columns(&relation, names)?,
             None => relation
                 .live_columns()
@@ -172,6 +169,22 @@ impl Connection {
                 .map(|(position, column)| (position, column.name.clone(), column.ty))
                 .collect(),
         };
+        let role = self.shared.current_user_oid();
+        let may_insert = catalog.may(role, relation.guarded(), acl::INSERT)
+            || (!columns.is_empty()
+                && columns
+                    .iter()
+                    .all(|(at, ..)| catalog.may_use_column(role, &relation, *at, acl::INSERT)));
+        if !may_insert {
+            return Err(acl::denied(relation.word(), &relation.name));
+        }
+        if catalog.has_row_security(role, &relation) {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "COPY FROM not supported with row-level security",
+            )
+            .hint("Use INSERT statements instead."));
+        }
         Ok(Target { relation, columns })
     }
 
@@ -275,6 +288,7 @@ fn check_kind(relation: &Relation) -> SqlResult<()> {
             wrong(format!("cannot change materialized view \"{name}\""))
         }
         RelationKind::Table => Ok(()),
+        RelationKind::View if relation.has_instead_trigger(planner::catalog::TriggerEvent::Insert) => Ok(()),
         RelationKind::View => wrong(format!("cannot copy to view \"{name}\"")),
         RelationKind::Composite => wrong(format!("cannot open relation \"{name}\"")),
         RelationKind::Sequence => wrong(format!("cannot copy to sequence \"{name}\"")),

@@ -123,7 +123,7 @@ fn is_covered(statement: &parse::Statement, with_data: bool) -> bool {
 }
 
 fn changes_data(statement: &ast::Statement) -> bool {
-    crate::session::planned::writes(statement).is_some_and(|verb| !verb.starts_with("SELECT"))
+    planner::parse::writes(statement).is_some_and(|verb| !verb.starts_with("SELECT"))
 }
 
 /// A statement about a role up to the word PASSWORD, so that no password reaches the log; any other as it is.

@@ -25,7 +25,7 @@ mod count;
 pub mod deliver;
 mod encryption;
 pub mod extended;
-pub mod guard;
+pub(crate) mod guard;
 mod log;
 mod redact;
 pub mod serve;

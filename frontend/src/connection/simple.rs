@@ -168,6 +168,10 @@ impl Connection {
         };
         let is_retried = is_undone
             && attempts.may_go_on()
+            && !self
+                .shared
+                .has_committed_inside
+                .load(std::sync::atomic::Ordering::Relaxed)
             && self.session.block() == Block::Idle
             && self.outbox.output.take_back(mark);
         if is_retried {

@@ -52,6 +52,7 @@ pub fn call(shared: &Shared, function: &str, args: &[Datum]) -> SqlResult<Datum>
             let bytes = wait(services(shared)?.planner.node.total_bytes());
             Ok(Datum::Int8(bytes as i64))
         }
+        "pg_trigger_depth" => Ok(Datum::Int4(shared.hosted.calls.trigger_depth() as i32)),
         "pg_export_snapshot" => super::snapshot::export(shared),
         "current_query" => Ok(Datum::Text(shared.activity.lock().query.clone())),
         "pg_postmaster_start_time" | "pg_conf_load_time" => Ok(Datum::TimestampTz(*STARTED)),

@@ -209,6 +209,20 @@ impl Cursor {
 }
 
 impl Portal {
+    /// A cursor that was opened inside of so many savepoints.
+    pub(super) fn declared(cursor: Cursor, info: Arc<CursorInfo>, depth: usize) -> Portal {
+        Portal {
+            source: Source::Declared,
+            columns: Some(cursor.columns.clone()),
+            state: State::Open(cursor),
+            depth,
+            info,
+            is_from_earlier: false,
+            formats: Vec::new(),
+            progress: Default::default(),
+        }
+    }
+
     /// Whether it outlives COMMIT. Held cursors have been read to their end by then.
     pub(super) fn survives_commit(&mut self) -> bool {
         self.is_from_earlier |= self.info.is_held;
@@ -243,6 +257,7 @@ impl Session {
     /// # Errors
     /// 34000
     pub fn portal(&mut self, name: &str) -> SqlResult<&mut Portal> {
+        self.reclaim_cursor(name);
         self.portals.get_mut(name).ok_or_else(|| {
             SqlError::new(
                 SqlState::INVALID_CURSOR_NAME,
@@ -262,6 +277,7 @@ impl Session {
         parameters: Arc<[Datum]>,
         formats: Vec<i16>,
     ) -> SqlResult<()> {
+        self.reclaim_cursor(name);
         if !name.is_empty() && self.portals.contains_key(name) {
             return Err(taken(name));
         }
@@ -303,6 +319,7 @@ impl Session {
 
     /// Forgets a portal; a missing one is fine.
     pub fn close_portal(&mut self, name: &str) {
+        self.reclaim_cursor(name);
         self.portals.remove(name);
     }
 
@@ -317,6 +334,7 @@ impl Session {
         if !declare.is_held && self.block == Block::Idle {
             return Err(block::needs_block("DECLARE CURSOR"));
         }
+        self.reclaim_cursor(&declare.name);
         if self.portals.contains_key(&declare.name) {
             return Err(taken(&declare.name));
         }
@@ -334,16 +352,7 @@ impl Session {
         if declare.is_held && self.block == Block::Idle {
             cursor.rows.read_ahead().await;
         }
-        let portal = Portal {
-            source: Source::Declared,
-            columns: Some(cursor.columns.clone()),
-            state: State::Open(cursor),
-            depth: self.savepoints.len(),
-            info,
-            is_from_earlier: false,
-            formats: Vec::new(),
-            progress: Default::default(),
-        };
+        let portal = Portal::declared(cursor, info, self.savepoints.len());
         self.put_portal(&declare.name, portal);
         Ok(Answer::Done(Complete::Fixed("DECLARE CURSOR")))
     }
@@ -369,6 +378,7 @@ impl Session {
 
     /// FETCH, MOVE
     pub(super) async fn fetch(&mut self, name: &str, direction: Direction, is_move: bool) -> SqlResult<Answer> {
+        self.reclaim_cursor(name);
         if self.portals.contains_key(name) {
             self.open_portal(name).await?;
         }
@@ -403,11 +413,11 @@ impl Session {
     pub(super) fn close_cursor(&mut self, name: Option<&str>) -> SqlResult<Answer> {
         match name {
             Some(name) => {
-                self.portals.remove(name).ok_or_else(|| no_cursor(name))?;
+                self.all_portals().remove(name).ok_or_else(|| no_cursor(name))?;
                 Ok(Answer::Done(Complete::Fixed("CLOSE CURSOR")))
             }
             None => {
-                self.portals.clear();
+                self.all_portals().clear();
                 Ok(Answer::Done(Complete::Fixed("CLOSE CURSOR ALL")))
             }
         }
@@ -418,7 +428,7 @@ impl Session {
     /// # Errors
     /// What their queries raise.
     pub(super) async fn hold_cursors(&mut self) -> SqlResult<()> {
-        for portal in self.portals.values_mut().filter(|portal| portal.info.is_held) {
+        for portal in self.all_portals().values_mut().filter(|portal| portal.info.is_held) {
             portal.read_ahead().await;
             if let State::Open(cursor) = &mut portal.state
                 && let Some(error) = cursor.rows.take_failure()
@@ -445,11 +455,11 @@ fn not_a_query() -> SqlError {
     )
 }
 
-fn taken(name: &str) -> SqlError {
+pub(super) fn taken(name: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_CURSOR, format!("cursor \"{name}\" already exists"))
 }
 
-fn no_cursor(name: &str) -> SqlError {
+pub(super) fn no_cursor(name: &str) -> SqlError {
     SqlError::new(
         SqlState::INVALID_CURSOR_NAME,
         format!("cursor \"{name}\" does not exist"),

@@ -20,12 +20,15 @@ pub mod block;
 pub mod calls;
 mod cluster;
 pub mod cursor;
+mod host;
+mod lent;
 pub mod listing;
 pub mod notify;
 pub mod past;
 pub mod planned;
 mod portal;
 pub mod prepared;
+mod procedure;
 mod quoting;
 pub mod registry;
 pub mod rows;
@@ -166,6 +169,7 @@ pub struct Session {
 impl Session {
     /// A session that has just begun.
     pub fn new(shared: Arc<Shared>, services: Arc<Services>, queue: mpsc::Sender<Notification>) -> Self {
+        shared.hosted.me.get_or_init(|| Arc::downgrade(&shared));
         Self {
             shared,
             services,
@@ -272,6 +276,7 @@ impl Session {
                 notify::check(channel, payload)?;
                 self.pend(Pending::Notify(channel.clone(), payload.clone()), "NOTIFY")
             }
+            Command::Do { body, language } => Box::pin(self.run_block(body, language.as_deref())).await,
             Command::Copy(_) => Err(SqlError::unsupported("COPY in this place")),
             Command::Checkpoint => {
                 let catalog = self.catalog().await?;
@@ -313,7 +318,7 @@ impl Session {
                 if self.block != Block::Idle {
                     return Err(block::forbids_block("DISCARD ALL"));
                 }
-                self.portals.clear();
+                self.all_portals().clear();
                 self.reset(Some("session_authorization")).await?;
                 self.reset(None).await?;
                 advisory::call(&self.services, &self.shared, "pg_advisory_unlock_all", &[]).await?;
@@ -325,6 +330,7 @@ impl Session {
             }
             Discard::Plans => {
                 self.shared.statements.forget_plans();
+                self.shared.hosted.calls.forget_plans();
                 "DISCARD PLANS"
             }
             Discard::Sequences => {
@@ -341,12 +347,13 @@ impl Session {
 
     /// Ends the session: what is open is rolled back.
     pub async fn close(&mut self) {
-        self.portals.clear();
+        self.all_portals().clear();
         if let Some(transaction) = self.transaction.take() {
             transaction.rollback().await;
         }
         self.shared.finish_transaction(false);
         statistics::flush(&self.shared);
+        self.hear_of_definitions();
         self.drop_temporary().await;
         let session = self.shared.identity.id;
         self.services

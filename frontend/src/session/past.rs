@@ -41,7 +41,7 @@ impl Session {
         parameters: &Arc<[Datum]>,
     ) -> SqlResult<Option<StatementContext>> {
         self.shared.reads_past_of.store(0, Ordering::Relaxed);
-        if self.has_catalog_changes || !prepared.only_reads() {
+        if self.has_own_catalog() || !prepared.only_reads() {
             return Ok(None);
         }
         if let Some(kind) = self.reads_newest() {

@@ -7,11 +7,11 @@ use planner::cached::{CachedStatement, Found};
 use planner::catalog::Catalog;
 use planner::eval::SessionView;
 use planner::parse::ddl::Ddl;
-use planner::routine::Calls;
+
 use planner::session::ExecutionSession;
 use planner::statement::{Execution, Parsed, Prepared, StatementContext, Verb};
 use planner::{SqlError, SqlResult, SqlState, parse};
-use sqlparser::ast::{self, SetExpr};
+
 use storage::Datum;
 use tokio_util::sync::CancellationToken;
 use txn::{Isolation, LockName, LockRequest, LockWait, Mode, SavepointMark, Transaction};
@@ -40,7 +40,7 @@ impl Session {
     pub fn find_plan(&mut self, text: &str) -> Option<Planned> {
         self.unlearned = None;
         // A failed block refuses, and a transaction that changed the catalog has one of its own.
-        if self.block == Block::Failed || self.has_catalog_changes {
+        if self.block == Block::Failed || self.has_own_catalog() {
             return None;
         }
         let planner = &self.services.planner;
@@ -60,7 +60,7 @@ impl Session {
     /// Brings up to date what the values of parameters are read by: the clock and the catalog.
     pub(crate) fn expect_values(&self) {
         self.shared.arrive_values();
-        if !self.has_catalog_changes
+        if !self.has_own_catalog()
             && let Some(catalog) = self.services.planner.current_catalog()
         {
             self.see(&catalog);
@@ -73,7 +73,7 @@ impl Session {
             return;
         };
         let catalog = self.shared.catalog.lock().clone();
-        if !self.has_catalog_changes && catalog.version == prepared.catalog_version {
+        if !self.has_own_catalog() && catalog.version == prepared.catalog_version {
             self.services.planner.learn(&catalog, &*self.shared, &text, &unknown);
         }
     }
@@ -116,6 +116,7 @@ impl Session {
 
     /// The catalog statements see now.
     pub(crate) async fn catalog(&mut self) -> SqlResult<Arc<Catalog>> {
+        self.hear_of_definitions();
         let planner = &self.services.planner;
         let catalog = match &self.transaction {
             Some(transaction) if self.has_catalog_changes => {
@@ -133,6 +134,19 @@ impl Session {
         self.own_catalog = Some(catalog.clone()).filter(|catalog| catalog.is_private);
         self.see(&catalog);
         Ok(catalog)
+    }
+
+    /// Takes note of the definitions that functions have changed.
+    pub(super) fn hear_of_definitions(&mut self) {
+        if self.shared.hosted.has_defined.swap(false, Ordering::Relaxed) {
+            self.change_catalog();
+            self.may_have_temporary = true;
+        }
+    }
+
+    /// Whether the transaction has a catalog of its own.
+    pub(super) fn has_own_catalog(&self) -> bool {
+        self.has_catalog_changes || self.shared.hosted.has_defined.load(Ordering::Relaxed)
     }
 
     /// The transaction has changed definitions: what it sees of them is read anew.
@@ -200,6 +214,7 @@ impl Session {
         // Alone in its transaction it is run again with that, and definitions look again themselves.
         let is_in_block = self.block != Block::Idle && !prepared.is_ddl;
         let mark = is_in_block.then(|| self.ensure_transaction().savepoint());
+        let deferred = self.shared.deferred.lock().mark();
         loop {
             let result = self.run_once(parsed, prepared, parameters.clone()).await;
             let Some(mark) = mark else { return result };
@@ -208,9 +223,11 @@ impl Session {
                     let transaction = self.ensure_transaction();
                     if transaction.take_restart() {
                         transaction.undo(mark)?;
-                    } else if is_moved_row(&error) || !Box::pin(self.go_back(mark)).await {
+                    } else if planner::modify::writer::is_moved_away(&error) || !Box::pin(self.go_back(mark)).await {
                         return Err(error);
                     }
+                    self.shared.deferred.lock().roll_back_to(&deferred);
+                    self.own_catalog = None;
                 }
                 result => {
                     self.ensure_transaction().forget(mark);
@@ -257,7 +274,16 @@ impl Session {
             rebound = self.rebind(parsed, prepared, &context)?;
             &rebound
         };
-        let execution = self.services.planner.execute(&context, prepared).await?;
+        let execution = match prepared.is_call() {
+            true => {
+                let planner = self.services.planner.clone();
+                Box::pin(self.serving(context.clone(), |context| async move {
+                    planner.execute(&context, prepared).await
+                }))
+                .await?
+            }
+            false => self.services.planner.execute(&context, prepared).await?,
+        };
         Ok(match execution {
             Execution::Rows { columns, rows, verb } => {
                 let mut rows = Rows::stream(rows);
@@ -340,29 +366,24 @@ impl Session {
             session: self.shared.clone(),
             parameters,
             cancel,
-            calls: Calls::default(),
+            calls: self.shared.hosted.calls.clone(),
         }
     }
 
     /// Rows that portals and cursors have not read yet no longer depend on the snapshot after this (S2).
-    async fn read_ahead(&mut self) {
+    pub(super) async fn read_ahead(&mut self) {
         for portal in self.portals.values_mut() {
             portal.read_ahead().await;
         }
+        self.lend_cursors();
     }
 
     /// Refuses statements where PostgreSQL refuses them: writes in READ ONLY, some inside blocks, some outside.
     fn check_place(&self, statement: &parse::Statement) -> SqlResult<()> {
-        let written = match statement {
-            parse::Statement::Query(tree) => writes(tree),
-            parse::Statement::Explain(explain) if explain.analyzes() => return self.check_place(&explain.statement),
-            parse::Statement::Explain(_) | parse::Statement::Command(_) => None,
-            parse::Statement::Ddl(ddl) => {
-                self.check_block(ddl)?;
-                (!matches!(**ddl, Ddl::Lock(_) | Ddl::Maintain(_))).then(|| ddl.tag())
-            }
-        };
-        if let Some(what) = written
+        if let parse::Statement::Ddl(ddl) = statement {
+            self.check_block(ddl)?;
+        }
+        if let Some(what) = statement.writes()
             && self.is_read_only()
         {
             return Err(SqlError::new(
@@ -381,41 +402,4 @@ impl Session {
             _ => Ok(()),
         }
     }
-}
-
-/// The command a read-only transaction refuses, if the statement is one.
-pub(crate) fn writes(statement: &ast::Statement) -> Option<&'static str> {
-    match statement {
-        ast::Statement::Query(query) => query_writes(query),
-        ast::Statement::Insert(_) => Some("INSERT"),
-        ast::Statement::Update(_) => Some("UPDATE"),
-        ast::Statement::Delete(_) => Some("DELETE"),
-        ast::Statement::Merge(_) => Some("MERGE"),
-        _ => None,
-    }
-}
-
-fn query_writes(query: &ast::Query) -> Option<&'static str> {
-    let of_body = |body: &SetExpr| match body {
-        SetExpr::Insert(_) => Some("INSERT"),
-        SetExpr::Update(_) => Some("UPDATE"),
-        SetExpr::Delete(_) => Some("DELETE"),
-        SetExpr::Merge(_) => Some("MERGE"),
-        SetExpr::Select(select) if select.into.is_some() => Some("SELECT INTO"),
-        _ => None,
-    };
-    let in_with = query
-        .with
-        .iter()
-        .flat_map(|with| &with.cte_tables)
-        .find_map(|cte| query_writes(&cte.query));
-    of_body(&query.body)
-        .or(in_with)
-        .or_else(|| (!query.locks.is_empty()).then_some("SELECT FOR UPDATE"))
-}
-
-/// Whether a statement failed on a row that went to another partition. No schema change causes that, so planning again would
-/// only hide the error whenever some unrelated DDL happened to commit meanwhile.
-fn is_moved_row(error: &SqlError) -> bool {
-    error.fields().message == planner::modify::writer::moved_away().fields().message
 }

@@ -129,7 +129,7 @@ impl Session {
 
     /// What this session's statements mean to the plan cache, and the catalog; `None` if it must do without now.
     fn plans_apply(&self) -> Option<(Meaning, Arc<Catalog>)> {
-        if self.has_catalog_changes {
+        if self.has_own_catalog() {
             return None;
         }
         let planner = &self.services.planner;
@@ -243,7 +243,10 @@ impl Session {
             }
             Command::Fetch {
                 cursor, is_move: false, ..
-            } => self.portals.get(cursor)?.columns(),
+            } => self.portals.get(cursor).map_or_else(
+                || self.shared.hosted.cursors.columns(cursor),
+                super::cursor::Portal::columns,
+            ),
             _ => None,
         }
     }

@@ -162,7 +162,7 @@ impl RowTag {
     /// Tag of a verb the planner answers with.
     pub fn of(verb: Verb) -> RowTag {
         match verb {
-            Verb::Explain | Verb::Show => RowTag::Fixed(word(verb)),
+            Verb::Explain | Verb::Show | Verb::Call => RowTag::Fixed(word(verb)),
             Verb::Select | Verb::Insert | Verb::Update | Verb::Delete | Verb::Merge => RowTag::Counted(word(verb)),
         }
     }
@@ -179,7 +179,7 @@ impl RowTag {
 impl From<Tag> for Complete {
     fn from(tag: Tag) -> Self {
         match tag {
-            Tag::Count(verb, count) => Complete::Counted(word(verb), count),
+            Tag::Count(verb, count) => RowTag::of(verb).complete(count),
             Tag::Text(text) => Complete::Fixed(text),
         }
     }
@@ -193,6 +193,7 @@ fn word(verb: Verb) -> &'static str {
         Verb::Update => "UPDATE",
         Verb::Delete => "DELETE",
         Verb::Merge => "MERGE",
+        Verb::Call => "CALL",
         Verb::Explain => "EXPLAIN",
         Verb::Show => "SHOW",
     }

@@ -184,6 +184,10 @@ pub struct Shared {
     wake: Notify,
     /// How admission control treats the running statement.
     pub(crate) pacing: Pacing,
+    /// What is kept for functions and triggers.
+    pub(super) hosted: super::host::Hosted,
+    /// Whether the running statement has committed a part of its work, so that it cannot be run again.
+    pub(crate) has_committed_inside: AtomicBool,
 }
 
 /// What a session's statements mean beside their text, and what that was found from.
@@ -248,6 +252,8 @@ impl Shared {
             ends_when_idle: AtomicBool::new(false),
             wake: Notify::new(),
             pacing: Pacing::default(),
+            hosted: Default::default(),
+            has_committed_inside: AtomicBool::new(false),
         }
     }
 
@@ -257,6 +263,7 @@ impl Shared {
         self.statement_time.store(now, Ordering::Relaxed);
         self.start_transaction();
         self.is_cancelled.store(false, Ordering::Release);
+        self.has_committed_inside.store(false, Ordering::Relaxed);
         self.set_committed(false);
         let mut activity = self.activity.lock();
         activity.enter(Doing::Active, now);

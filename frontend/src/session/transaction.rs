@@ -107,6 +107,7 @@ impl Session {
     /// SAVEPOINT
     pub(super) fn savepoint(&mut self, name: &str) -> SqlResult<Answer> {
         self.need_open("SAVEPOINT")?;
+        self.hear_of_definitions();
         let mark = self.ensure_transaction().savepoint();
         self.shared.settings.lock().mark();
         self.savepoints.push(Savepoint {
@@ -126,7 +127,7 @@ impl Session {
         let depth = self.find_savepoint(name)?;
         self.savepoints.truncate(depth);
         self.shared.settings.lock().release(depth);
-        self.portals
+        self.all_portals()
             .values_mut()
             .for_each(|portal| portal.depth = portal.depth.min(depth));
         Ok(Answer::Done(Complete::Fixed("RELEASE")))
@@ -210,10 +211,7 @@ impl Session {
 
     /// Whether the present transaction is READ ONLY.
     pub fn is_read_only(&self) -> bool {
-        match &*self.shared.characteristics.lock() {
-            Some(current) => current.is_read_only,
-            None => self.shared.settings.lock().current().defaults.is_read_only,
-        }
+        planner::routine::RoutineHost::is_read_only(&*self.shared)
     }
 
     /// The block's transaction, begun now if this is its first use.
@@ -269,7 +267,7 @@ impl Session {
                 self.set_block(Block::Failed);
                 // Locks taken since the last savepoint go at once; the others are still needed for ROLLBACK TO.
                 if self.savepoints.is_empty() {
-                    self.portals.retain(|_, portal| portal.survives_abort());
+                    self.all_portals().retain(|_, portal| portal.survives_abort());
                     if let Some(transaction) = self.transaction.take() {
                         transaction.rollback().await;
                     }
@@ -301,7 +299,7 @@ impl Session {
     }
 
     /// Commits whatever is open and leaves the block.
-    async fn commit(&mut self) -> SqlResult<()> {
+    pub(super) async fn commit(&mut self) -> SqlResult<()> {
         self.shared.pacing.begin_ending();
         // Whatever comes, also if nobody waits for the end of this, the block is over.
         self.set_block(Block::Implicit);
@@ -309,6 +307,7 @@ impl Session {
         if ended.is_ok() {
             ended = self.hold_cursors().await;
         }
+        self.hear_of_definitions();
         if ended.is_ok() && self.may_have_temporary {
             ended = self.on_commit_temporary().await;
         }
@@ -403,6 +402,7 @@ impl Session {
     }
 
     async fn leave_block(&mut self, is_committed: bool) {
+        self.hear_of_definitions();
         self.shared.settings.lock().end(is_committed);
         let advisory = &self.services.registry.advisory;
         advisory.roll_back_to(&self.services, self.shared.identity.id, 0).await;
@@ -416,9 +416,9 @@ impl Session {
         self.savepoints.clear();
         *self.shared.characteristics.lock() = None;
         if is_committed {
-            self.portals.retain(|_, portal| portal.survives_commit());
+            self.all_portals().retain(|_, portal| portal.survives_commit());
         } else {
-            self.portals.retain(|_, portal| portal.survives_abort());
+            self.all_portals().retain(|_, portal| portal.survives_abort());
             self.shared.pending.lock().clear();
         }
     }
@@ -429,10 +429,13 @@ impl Session {
     }
 
     async fn restore_last_savepoint(&mut self) -> SqlResult<()> {
+        self.hear_of_definitions();
+        let depth = self.savepoints.len();
+        self.all_portals()
+            .retain(|_, portal| portal.depth < depth || depth == 0);
         let Some(savepoint) = self.savepoints.last() else {
             return Ok(());
         };
-        let depth = self.savepoints.len();
         self.has_catalog_changes = savepoint.has_catalog_changes;
         self.own_catalog = None;
         self.shared.pending.lock().truncate(savepoint.pending_count);
@@ -441,7 +444,6 @@ impl Session {
         let (session, mark) = (self.shared.identity.id, savepoint.advisory_count);
         advisory.roll_back_to(&self.services, session, mark).await;
         self.shared.settings.lock().rollback_to(depth - 1);
-        self.portals.retain(|_, portal| portal.depth < depth);
         match &self.transaction {
             Some(transaction) => transaction.rollback_to(savepoint.mark).await.map_err(SqlError::from),
             None => Ok(()),

@@ -204,7 +204,7 @@ pub(super) fn transaction_modes(name: &str, value: Option<&str>) -> SqlResult<Op
     Ok(Some(modes))
 }
 
-fn joined(name: &str, values: &[String]) -> SqlResult<String> {
+pub(super) fn joined(name: &str, values: &[String]) -> SqlResult<String> {
     let kind = table::find(name).map(|position| &SETTINGS[position].kind);
     if kind == Some(&table::Kind::Names) {
         let names: Vec<String> = values.iter().map(|name| quote_ident(name)).collect();

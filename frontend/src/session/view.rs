@@ -42,6 +42,10 @@ impl ExecutionSession for Shared {
         Some(&self.deferred)
     }
 
+    fn host(&self) -> Option<&dyn planner::routine::RoutineHost> {
+        self.hosted.me.get().map(|_| self as _)
+    }
+
     fn lock_timeout(&self) -> Option<Duration> {
         self.settings.lock().current().timeouts.lock
     }
@@ -342,6 +346,15 @@ impl SessionFacts for Shared {
 
     fn routine_oid(&self, name: &str, args: Option<&[u32]>) -> SqlResult<Option<u32>> {
         signature::routine_oid(name, args, self)
+    }
+
+    fn call_routine(
+        &self,
+        routine: u32,
+        types: planner::types::function::CallTypes<'_>,
+        args: &[Datum],
+    ) -> SqlResult<Datum> {
+        self.call_blocking(routine, types, args)
     }
 
     fn sleep(&self, duration: Duration) -> SqlResult<()> {

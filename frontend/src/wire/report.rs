@@ -52,6 +52,11 @@ fn fields(report: &SqlError, severity: Severity) -> Vec<(u8, String)> {
     optional(b'D', &report.detail);
     optional(b'H', &report.hint);
     optional(b'P', &report.position.map(|position| position.to_string()));
+    optional(
+        b'p',
+        &report.internal.as_ref().map(|(_, position)| position.to_string()),
+    );
+    optional(b'q', &report.internal.as_ref().map(|(query, _)| query.clone()));
     optional(b'W', &report.context);
     optional(b's', &report.object.schema);
     optional(b't', &report.object.table);

@@ -114,6 +114,11 @@ impl Depth {
     }
 }
 
+/// Runs a step of a function's body with the stack that any statement may need.
+pub fn grow_for_call<T>(step: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(LEAF_BYTES, 8 * LEAF_BYTES, step)
+}
+
 /// Runs a step of a recursion, on a new stack if this one is nearly used up.
 pub fn grow<T>(step: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(LEAF_BYTES / 2, 8 * LEAF_BYTES, step)

@@ -31,8 +31,8 @@ pub fn inline_expr(expr: &mut Expr, session: &dyn SessionView) -> SqlResult<()> 
     }
 }
 
-/// Inlines the calls in an expression that is computed over one row alone (a check, a key of an index): there is nobody who
-/// could run a body, so that one expression it must be, whatever the function is declared to be.
+/// Inlines the calls in an expression over one row, such as a check or an index key, whatever the functions are declared to be:
+/// any other call blocks its thread there.
 pub fn inline_fully(expr: &mut Expr, catalog: &Catalog, session: &dyn SessionView) -> SqlResult<()> {
     if catalog.routines.is_empty() {
         return Ok(());
@@ -98,7 +98,12 @@ impl<'a> Inliner<'a> {
 
     /// What a call comes to, if it may be put in its place.
     fn value(&mut self, function: &Function, args: &[Expr], call: &Expr) -> SqlResult<Option<Expr>> {
-        let Some(routine) = self.catalog.routines.get(&function.oid) else {
+        let Some(routine) = self
+            .catalog
+            .routines
+            .get(&function.oid)
+            .filter(|routine| routine.can_be_inlined())
+        else {
             return Ok(None);
         };
         let types: Vec<u32> = args.iter().map(|arg| arg.ty.oid).collect();

@@ -54,7 +54,7 @@ impl Ddl<'_> {
             self.lock_table(&found, mode).await?;
         }
         if found.kind == RelationKind::Table {
-            check_unused(&*self.context.session, &found, "ALTER TABLE")?;
+            check_unused(self.context, &found, "ALTER TABLE")?;
         }
         for operation in &alter.actions {
             check_partitioned_foreign_key(&found, operation, alter.only)?;
@@ -71,7 +71,12 @@ impl Ddl<'_> {
         let types = self.new_types(&table, &operations[first..last])?;
         Box::pin(self.alter_types(&mut table, &found, &types)).await?;
         self.alter_each(&mut table, &operations[last..]).await?;
-        if mode != Mode::AccessExclusive {
+        if mode != Mode::AccessExclusive
+            && !alter
+                .actions
+                .iter()
+                .any(|action| matches!(action, AlterTableAction::SetTriggers(..)))
+        {
             // Rows were looked at, nothing else was changed.
             if found.constraints.iter().any(|constraint| constraint.is_unproven) {
                 self.put_remark(&table)?;
@@ -86,9 +91,17 @@ impl Ddl<'_> {
         // Partitions lose their keys with their parent's, also under ONLY.
         match alter.only && !table.is_partitioned() {
             true => self.leave_to_children(&found, &table).await?,
+            false
+                if alter
+                    .actions
+                    .iter()
+                    .all(|action| matches!(action, AlterTableAction::SetTriggers(..))) => {}
             false => self.propagate(&found, &table, alter, &mut Vec::new()).await?,
         }
-        Ok(())
+        alter
+            .actions
+            .iter()
+            .try_for_each(|action| self.rename_in_policies(&table, action))
     }
 
     async fn alter_each(&self, table: &mut Relation, operations: &[&AlterTableAction]) -> SqlResult<()> {
@@ -145,6 +158,12 @@ impl Ddl<'_> {
             AlterTableAction::RenameTo(name) => self.rename_relation(table, fold(name)),
             AlterTableAction::SetSchema(schema) => self.move_to_schema(table, &fold(schema)),
             AlterTableAction::OwnerTo(role) => self.alter_owner(table, self.new_owner_of(role)?),
+            AlterTableAction::SetParameters(options) if table.kind == RelationKind::View => {
+                self.alter_view_options(table, options, true)
+            }
+            AlterTableAction::ResetParameters(options) if table.kind == RelationKind::View => {
+                self.alter_view_options(table, options, false)
+            }
             AlterTableAction::SetParameters(parameters) => {
                 let holder = holder_of(table, "SET")?;
                 let (shard_key, parameters) = super::shard_key::take(parameters)?;
@@ -165,6 +184,18 @@ impl Ddl<'_> {
             }
             AlterTableAction::ClusterOn(index) => check_cluster_index(table, &fold(index)),
             AlterTableAction::SetWithout => Ok(()),
+            AlterTableAction::SetTriggers(choice, mode) => {
+                let only = matches!(self.command, super::Command::AlterTable(alter) if alter.only);
+                self.set_triggers(table, (choice, *mode), only).await
+            }
+            AlterTableAction::EnableRowSecurity(is_on) => {
+                table.row_security.is_enabled = *is_on;
+                Ok(())
+            }
+            AlterTableAction::ForceRowSecurity(is_on) => {
+                table.row_security.is_forced = *is_on;
+                Ok(())
+            }
             AlterTableAction::Hierarchy(_) => Err(SqlError::unsupported(
                 "INHERIT or NO INHERIT together with other actions",
             )),
@@ -194,7 +225,9 @@ impl Ddl<'_> {
             acl::give(&mut sequence.owner, sequence.acl.as_mut(), owner);
             self.put_relation(&sequence)?;
         }
+        let old = table.owner;
         acl::give(&mut table.owner, table.acl.as_mut(), owner);
+        super::column_grant::give_columns(table, old);
         Ok(())
     }
 
@@ -390,6 +423,8 @@ fn check_kind(relation: &Relation, action: &AlterTableAction) -> SqlResult<()> {
         AlterTableAction::AlterConstraint { .. } => "ALTER CONSTRAINT",
         AlterTableAction::DropConstraint { .. } => "DROP CONSTRAINT",
         AlterTableAction::ValidateConstraint(_) => "VALIDATE CONSTRAINT",
+        AlterTableAction::SetTriggers(..) => "ENABLE/DISABLE TRIGGER",
+        AlterTableAction::EnableRowSecurity(_) | AlterTableAction::ForceRowSecurity(_) => "ENABLE ROW SECURITY",
         AlterTableAction::AlterColumn { change, .. } => match change {
             ColumnChange::SetType { .. } => "ALTER COLUMN ... SET DATA TYPE",
             ColumnChange::SetNotNull => "ALTER COLUMN ... SET NOT NULL",
@@ -422,7 +457,7 @@ fn check_kind(relation: &Relation, action: &AlterTableAction) -> SqlResult<()> {
 fn holder_of(relation: &Relation, action: &str) -> SqlResult<Holder> {
     let kinds = match relation.kind {
         RelationKind::Table | RelationKind::System => return Ok(Holder::table(relation.is_partitioned())),
-        RelationKind::View => return Err(SqlError::unsupported("changing options of a view")),
+        RelationKind::View => "views",
         RelationKind::Sequence => "sequences",
         RelationKind::Composite => "composite types",
     };
@@ -450,10 +485,15 @@ fn lock_for(table: &Relation, operations: &[AlterTableAction]) -> Mode {
     for operation in operations {
         let name = match operation {
             AlterTableAction::ValidateConstraint(name) => fold(name),
+            AlterTableAction::SetTriggers(..) => {
+                mode = Mode::ShareRowExclusive;
+                continue;
+            }
             AlterTableAction::SetParameters(parameters) | AlterTableAction::ResetParameters(parameters)
-                if parameters
-                    .iter()
-                    .any(|one| super::granularity::is_option(one) || super::shard_key::is_option(one)) =>
+                if table.kind == RelationKind::View
+                    || parameters
+                        .iter()
+                        .any(|one| super::granularity::is_option(one) || super::shard_key::is_option(one)) =>
             {
                 return Mode::AccessExclusive;
             }

@@ -156,6 +156,15 @@ impl Ddl<'_> {
                 format!("rule _RETURN on {view} depends on column \"{name}\""),
             );
         }
+        if let Some(part @ super::dependents::Dependent::Part(_, which)) =
+            self.parts_of_column(table.id, change.at)?.first()
+        {
+            let message = format!("cannot alter type of a column used in a {} definition", which.word());
+            return refuse(
+                &message,
+                format!("{} depends on column \"{name}\"", self.describe(part)),
+            );
+        }
         self.check_row_type_unused(table)
     }
 

@@ -30,6 +30,7 @@ impl Ddl<'_> {
                 user => Err(not_a_domain(&format!("\"{}\"", user.name))),
             },
             CommentTarget::Function(function) => self.comment_function(function, comment),
+            CommentTarget::Part(part) => self.comment_part(part, comment),
             CommentTarget::Extension(name) => self.comment_extension(&fold(name), comment),
             CommentTarget::Schema(name) => self.comment_schema(&fold(name), comment),
             CommentTarget::Role(name) => self.comment_role(&fold(name), comment),

@@ -158,7 +158,20 @@ impl Ddl<'_> {
                 return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
             }
             // Whoever refers to a table finds out which keys it has.
-            self.check_privilege(parent.guarded(), &parent.name, acl::REFERENCES)?;
+            let may_refer = |name| {
+                super::alter_table::find_column(parent, &fold(name))
+                    .is_some_and(|at| self.catalog().may_use_column(self.owner(), parent, at, acl::REFERENCES))
+            };
+            let key = parent.primary_key().filter(|_| constraint.referenced.is_empty());
+            let has_columns = match key {
+                Some(key) => (0..parent.columns.len() as u16).all(|at| {
+                    !key.uses_column(at) || self.catalog().may_use_column(self.owner(), parent, at, acl::REFERENCES)
+                }),
+                None => !constraint.referenced.is_empty() && constraint.referenced.iter().all(may_refer),
+            };
+            if !has_columns {
+                self.check_privilege(parent.guarded(), &parent.name, acl::REFERENCES)?;
+            }
             match parent.id == table.id {
                 true => table.clone(),
                 false => Relation::clone(parent),

@@ -140,7 +140,7 @@ impl Ddl<'_> {
             INDEXED
         };
         self.lock_table(&table, mode).await?;
-        check_unused(&*self.context.session, &table, "CREATE INDEX")?;
+        check_unused(self.context, &table, "CREATE INDEX")?;
         index.id = self.allocate_oid().await?;
         let mut changed = Relation::clone(&table);
         changed.indexes.push(index.clone());

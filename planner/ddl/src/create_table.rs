@@ -182,6 +182,8 @@ impl Ddl<'_> {
             lock_granularity: None,
             shard_key: Vec::new(),
             family: Family::default(),
+            triggers: Default::default(),
+            row_security: Default::default(),
             version: 0,
         })
     }
@@ -324,6 +326,8 @@ impl Ddl<'_> {
             lock_granularity: None,
             shard_key: Vec::new(),
             family: Family::default(),
+            triggers: Default::default(),
+            row_security: Default::default(),
             version: 1,
         };
         let id = sequence.id;

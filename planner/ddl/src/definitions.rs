@@ -9,7 +9,7 @@ use crate::catalog::registry::Object;
 use crate::catalog::{
     ConstraintKind, FIRST_USER_OID, IndexSource, Relation, Routine, RoutineBody, UserType, UserTypeKind,
 };
-use crate::{SqlResult, stored};
+use crate::{SqlError, SqlResult, stored};
 
 impl Ddl<'_> {
     /// The views, parts of tables, domains and functions with a stored text that something is true of.
@@ -38,11 +38,12 @@ impl Ddl<'_> {
             }
         }
         for routine in catalog.routines.values() {
-            let body = match &routine.body {
-                RoutineBody::Return(text) => Some(text),
-                RoutineBody::Statements(_) => None,
-            };
-            for text in routine.args.iter().filter_map(|arg| arg.default.as_ref()).chain(body) {
+            for text in routine
+                .args
+                .iter()
+                .filter_map(|arg| arg.default.as_ref())
+                .chain(&routine.body_queries())
+            {
                 if is_it(text)? {
                     found.push(Dependent::Routine(routine.clone()));
                 }
@@ -57,7 +58,12 @@ impl Ddl<'_> {
         table: &Arc<Relation>,
         is_it: impl Fn(&str, Purpose) -> SqlResult<bool>,
     ) -> SqlResult<Vec<Dependent>> {
-        let mut found = Vec::new();
+        let is_in_condition = |text: &str| is_it(text, Purpose::Check);
+        let mut found = super::part::parts_where(
+            table,
+            |trigger| trigger.condition.as_deref().map_or(Ok(false), is_in_condition),
+            is_in_condition,
+        )?;
         for (at, column) in table.live_columns() {
             match &column.default {
                 Some(text) if column.generated && is_it(text, Purpose::Generated)? => {
@@ -116,46 +122,62 @@ impl Ddl<'_> {
             .collect()
     }
 
-    /// The functions of the session's database whose body is a RETURN, with its text.
-    fn returning_routines(&self) -> impl Iterator<Item = (&Arc<Routine>, &str)> {
+    /// The functions of the session's database.
+    fn routines_here(&self) -> impl Iterator<Item = &Arc<Routine>> {
         let catalog = self.catalog();
         let here = catalog.session_database(&*self.context.session);
-        catalog
-            .routines
-            .values()
-            .filter_map(move |routine| match &routine.body {
-                RoutineBody::Return(text) if catalog.schemas.get(&routine.schema)?.database == here => {
-                    Some((routine, text.as_str()))
-                }
-                RoutineBody::Return(_) | RoutineBody::Statements(_) => None,
-            })
+        catalog.routines.values().filter(move |routine| {
+            catalog
+                .schemas
+                .get(&routine.schema)
+                .is_some_and(|schema| schema.database == here)
+        })
     }
 
-    /// The functions whose RETURN reads a relation.
+    fn names_table(&self, query: &str, relation: u32) -> bool {
+        stored::relations_of(self.catalog(), &*self.context.session, query).is_ok_and(|read| read.contains(&relation))
+    }
+
+    /// The functions whose RETURN or BEGIN ATOMIC names a relation.
     pub(super) fn routines_reading(&self, relation: u32) -> Vec<Dependent> {
-        let reads = |text: &str| {
-            let read = stored::relations_of(self.catalog(), &*self.context.session, &format!("SELECT {text}"));
-            read.is_ok_and(|read| read.contains(&relation))
-        };
-        let readers = self.returning_routines().filter(|(_, text)| reads(text));
-        readers
-            .map(|(routine, _)| Dependent::Routine(routine.clone()))
-            .collect()
+        let readers = self.routines_here().filter(|routine| {
+            routine
+                .body_queries()
+                .iter()
+                .any(|query| self.names_table(query, relation))
+        });
+        readers.cloned().map(Dependent::Routine).collect()
     }
 
-    /// Writes the new name of a relation or a column into the functions whose RETURN uses it.
+    /// Writes the new name of a relation or a column into the functions whose RETURN uses it. BEGIN ATOMIC cannot follow.
     pub(super) fn rename_in_routines(&self, renaming: &Renaming<'_>) -> SqlResult<()> {
         let (catalog, session) = (self.catalog(), &*self.context.session);
-        for (routine, text) in self.returning_routines() {
-            let Ok(definition) = Definition::bind(catalog, session, text, Site::Return(routine)) else {
-                continue;
-            };
-            let renamed = definition.renamed(catalog, session, renaming);
-            if renamed != text {
-                self.put(Object::Routine(Routine {
-                    body: RoutineBody::Return(renamed),
-                    ..Routine::clone(routine)
-                }))?;
+        let is_affected = |text: &String| match renaming {
+            Renaming::Relation { id, .. } => self.names_table(text, *id),
+            Renaming::Column { of, old, .. } => text.contains(old) && of.iter().any(|id| self.names_table(text, *id)),
+        };
+        for routine in self.routines_here() {
+            match &routine.body {
+                RoutineBody::Return(text) => {
+                    let Ok(definition) = Definition::bind(catalog, session, text, Site::Return(routine)) else {
+                        continue;
+                    };
+                    let renamed = definition.renamed(catalog, session, renaming);
+                    if renamed != *text {
+                        self.put(Object::Routine(Routine {
+                            body: RoutineBody::Return(renamed),
+                            ..Routine::clone(routine)
+                        }))?;
+                    }
+                }
+                RoutineBody::Atomic(statements) if statements.iter().any(is_affected) => {
+                    let error = SqlError::unsupported(format!(
+                        "renaming what BEGIN ATOMIC of {} names",
+                        self.describe_routine(routine)
+                    ));
+                    return Err(error.hint("Drop the function, and create it again after the renaming."));
+                }
+                _ => {}
             }
         }
         Ok(())

@@ -42,6 +42,8 @@ pub(super) enum Dependent {
     Default(Arc<Relation>, u16),
     Index(Arc<Relation>, Index),
     Routine(Arc<Routine>),
+    /// A trigger or a policy.
+    Part(Arc<Relation>, super::part::Part),
 }
 
 impl Dependent {
@@ -63,6 +65,7 @@ impl Dependent {
             Dependent::Column(table, column) | Dependent::Default(table, column) => (age_of(table.id).0, column + 1),
             Dependent::Index(_, index) => (index.id, 0),
             Dependent::Routine(routine) => (routine.id, 0),
+            Dependent::Part(_, part) => (part.id, 0),
         }
     }
 
@@ -72,6 +75,7 @@ impl Dependent {
             Dependent::Constraint(table, _)
             | Dependent::Column(table, _)
             | Dependent::Default(table, _)
+            | Dependent::Part(table, _)
             | Dependent::Index(table, _) => Some(table),
             _ => self.relation(),
         }
@@ -92,6 +96,7 @@ impl Dependent {
             | Dependent::Column(..)
             | Dependent::Default(..)
             | Dependent::Index(..)
+            | Dependent::Part(..)
             | Dependent::Routine(_) => None,
         }
     }
@@ -178,9 +183,11 @@ impl Ddl<'_> {
             }
             Dependent::Type(user) => self.users_of_type(user.id, user.schema, &user.name)?,
             Dependent::Routine(routine) => self.users_of_routine(routine)?,
-            Dependent::DomainCheck(..) | Dependent::Constraint(..) | Dependent::Default(..) | Dependent::Index(..) => {
-                Vec::new()
-            }
+            Dependent::DomainCheck(..)
+            | Dependent::Constraint(..)
+            | Dependent::Default(..)
+            | Dependent::Part(..)
+            | Dependent::Index(..) => Vec::new(),
         };
         Ok(Lost::all(users, &self.describe(what)))
     }
@@ -226,6 +233,7 @@ impl Ddl<'_> {
     fn users_of_column(&self, table: &Arc<Relation>, at: u16) -> SqlResult<Vec<Lost>> {
         let mut users = self.referring(table, |referenced| referenced.contains(&at));
         users.extend(self.views_of_column(table.id, at)?.into_iter().map(Dependent::View));
+        users.extend(self.parts_of_column(table.id, at)?);
         let generated = self.generated_from(table, at).into_iter();
         users.extend(generated.map(|(column, _)| Dependent::Column(table.clone(), column)));
         let mut found = Lost::all(users, &self.describe_column(table, at));
@@ -279,7 +287,14 @@ impl Ddl<'_> {
             }
         }
         for routine in catalog.routines.values() {
-            let mut types = routine.args.iter().map(|arg| arg.ty.oid).chain([routine.returns.oid]);
+            let state = routine.aggregate().map(|aggregate| aggregate.state);
+            let all = routine
+                .args
+                .iter()
+                .flat_map(|arg| [arg.ty, arg.declared()])
+                .chain([routine.returns, routine.declared_result()])
+                .chain(state);
+            let mut types = all.map(|ty| ty.oid);
             if types.any(|ty| is_of(ty, id)) {
                 found.push(Dependent::Routine(routine.clone()));
             }
@@ -394,6 +409,7 @@ impl Ddl<'_> {
     async fn remove_part(&self, table: &mut Relation, part: &Dependent) -> SqlResult<()> {
         match part {
             Dependent::Constraint(_, lost) => table.constraints.retain(|own| own.id != lost.id),
+            Dependent::Part(_, part) => part.remove_from(table),
             Dependent::Default(_, column) => table.columns[usize::from(*column)].default = None,
             Dependent::Index(_, lost) => {
                 self.context.transaction.clear_index(table.id, lost.id)?;
@@ -474,7 +490,7 @@ impl Ddl<'_> {
         format!("column {column} of {kind}{}", self.describe_relation(relation))
     }
 
-    fn describe(&self, dependent: &Dependent) -> String {
+    pub(super) fn describe(&self, dependent: &Dependent) -> String {
         let name_of = |relation| deparse::relation_name(self.catalog(), &*self.context.session, relation);
         match dependent {
             Dependent::View(relation)
@@ -499,6 +515,9 @@ impl Ddl<'_> {
             }
             Dependent::Index(_, index) => format!("index {}", deparse::quote_ident(&index.name)),
             Dependent::Routine(routine) => self.describe_routine(routine),
+            Dependent::Part(table, part) => {
+                format!("{} {} on {}", part.word(), part.name, self.describe_relation(table))
+            }
         }
     }
 
@@ -524,10 +543,16 @@ impl Ddl<'_> {
                 Dependent::DomainCheck(user, _) => self.remove_domain_checks(user, &doomed)?,
                 Dependent::Routine(routine) => self.remove(Object::Routine(Routine::clone(routine)))?,
                 Dependent::Constraint(table, constraint) => self.remove_constraint(table.id, constraint.id).await?,
-                Dependent::Column(host, _) | Dependent::Default(host, _) | Dependent::Index(host, _) => {
+                Dependent::Column(host, _)
+                | Dependent::Default(host, _)
+                | Dependent::Part(host, _)
+                | Dependent::Index(host, _) => {
                     if let Some(mut host) = self.lock_so_far(host.id).await? {
                         self.remove_part(&mut host, one).await?;
                         self.put_relation(&host)?;
+                        if let Dependent::Part(..) = one {
+                            self.renew_partitions(&host, Mode::AccessExclusive).await?;
+                        }
                     }
                 }
                 Dependent::View(_) | Dependent::Child(_) | Dependent::Partition(_) | Dependent::Content(_) => {}
@@ -583,6 +608,9 @@ impl Ddl<'_> {
     /// What cannot be without a relation.
     fn dependents(&self, relation: &Arc<Relation>) -> SqlResult<Vec<Dependent>> {
         let mut found = self.definitions_with(|text| stored::names_relation(text, relation.id))?;
+        let reads =
+            |text: &str| Ok(stored::relations_of(self.catalog(), &*self.context.session, text)?.contains(&relation.id));
+        found.extend(self.all_parts_where(|_, _| false, reads)?);
         found.retain(|user| user.host().is_none_or(|host| host.id != relation.id));
         found.extend(self.routines_reading(relation.id));
         let database = |relation: &Relation| {
@@ -657,6 +685,7 @@ fn is_silent(dependent: &Dependent, seen: &HashSet<(u32, u16)>) -> bool {
         Dependent::Constraint(table, _)
         | Dependent::Column(table, _)
         | Dependent::Default(table, _)
+        | Dependent::Part(table, _)
         | Dependent::Index(table, _) => seen.contains(&age_of(table.id)),
         Dependent::DomainCheck(user, _) => seen.contains(&(user.id, 0)),
         Dependent::View(_)

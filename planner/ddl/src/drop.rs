@@ -93,7 +93,7 @@ impl Ddl<'_> {
             self.lock_table(relation, Mode::AccessExclusive).await?;
         }
         if relation.kind == RelationKind::Table {
-            check_unused(&*self.context.session, relation, "DROP TABLE")?;
+            check_unused(self.context, relation, "DROP TABLE")?;
             self.context.transaction.clear_table(relation.id)?;
             // Other nodes may know the table a moment longer: what they plan for it is refused.
             let over = relation.version + 1;
@@ -334,6 +334,32 @@ impl Ddl<'_> {
         }
         for routine in catalog.routines.values() {
             look(routine.id, routine.guarded(), &|| self.describe_routine(routine));
+        }
+        for table in catalog.relations.values() {
+            for policy in table
+                .row_security
+                .policies
+                .iter()
+                .filter(|policy| policy.roles.contains(&role))
+            {
+                held.push((
+                    policy.id,
+                    format!("target of policy {} on {}", policy.name, self.describe_relation(table)),
+                ));
+            }
+            for (_, column) in table.live_columns().filter(|_| table.owner != role) {
+                let mut items = column.column_acl.iter().flat_map(|acl| &acl.0);
+                if items.any(|item| item.grantee == role || item.grantor == role) {
+                    held.push((
+                        table.id,
+                        format!(
+                            "privileges for column {} of {}",
+                            column.name,
+                            self.describe_relation(table)
+                        ),
+                    ));
+                }
+            }
         }
         for user in catalog.types.values().filter(|user| user.owner == role) {
             held.push((user.id, format!("owner of type {}", user.name)));

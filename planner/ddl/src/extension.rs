@@ -17,6 +17,7 @@ impl Ddl<'_> {
     pub(super) async fn create_extension(&self, create: &CreateExtension) -> SqlResult<()> {
         let name = fold(&create.name);
         if name == EXTENSION_NAME
+            || name == "plpgsql"
             || name == VECTOR_EXTENSION_NAME && self.catalog().vector_schema(&*self.context.session).is_some()
         {
             let message = format!("extension \"{name}\" already exists");
@@ -38,7 +39,7 @@ impl Ddl<'_> {
         let hint = match name.as_str() {
             "pgcrypto" => "gen_random_uuid(), md5(), sha224(), sha256(), sha384() and sha512() are built in.",
             "uuid-ossp" => "gen_random_uuid() is built in, and gives what uuid_generate_v4() does.",
-            "plpgsql" => "Functions can be written in LANGUAGE sql.",
+
             "citext" => "Compare lower(x), and index it: CREATE UNIQUE INDEX ON t (lower(x)).",
             "hstore" => "Use jsonb.",
             _ => "Nothing but what is built in can be used.",

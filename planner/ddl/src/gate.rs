@@ -29,9 +29,32 @@ const SINCE_16: &[&str] = &[
     "cambium.jsonpath_query",
 ];
 
+/// The same for version 18.
+const SINCE_18: &[&str] = &[
+    "\"traits\":",
+    "\"of_domain\":",
+    "\"Atomic\":",
+    "\"Aggregate\":",
+    "\"triggers\":",
+    "\"row_security\":",
+    "\"column_acl\":",
+];
+
+fn needs(version: Version) -> SqlError {
+    let message = format!("this definition needs cluster version {version}");
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint("Finish the upgrade.")
+}
+
 impl Ddl<'_> {
     /// 55000 if an object needs a newer cluster version.
     pub(super) fn check_cluster_version(&self, object: &Object) -> SqlResult<()> {
+        if self.planner.node.allows(Version::V18) {
+            return Ok(());
+        }
+        let text = object.json()?;
+        if SINCE_18.iter().any(|part| text.contains(part)) {
+            return Err(needs(Version::V18));
+        }
         if self.planner.node.allows(Version::V16) {
             return Ok(());
         }
@@ -46,13 +69,8 @@ impl Ddl<'_> {
                 }),
             _ => false,
         };
-        let text = object.json()?;
         match has_unique_expression || SINCE_16.iter().any(|part| text.contains(part)) {
-            true => Err(SqlError::new(
-                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                "this definition needs cluster version 16",
-            )
-            .hint("Finish the upgrade.")),
+            true => Err(needs(Version::V16)),
             false => Ok(()),
         }
     }

@@ -7,7 +7,9 @@ use super::names::fold;
 use crate::catalog::acl::{self, Acl, Guarded, ObjectClass, PUBLIC_ROLE, Privileges};
 use crate::catalog::registry::Object;
 use crate::catalog::{Relation, RelationKind, Role, Routine, Schema};
-use crate::parse::ddl::{DefaultClass, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList, RoleSpec};
+use crate::parse::ddl::{
+    DefaultClass, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList, RoleSpec, RoutineClass,
+};
 use crate::{Severity, SqlError, SqlResult, SqlState};
 
 /// Changes what a grantee has from a grantor.
@@ -25,7 +27,7 @@ enum Target {
     Relation(Box<Relation>),
     Schema(Schema),
     Database(crate::catalog::Database),
-    Routine(Routine),
+    Routine(Box<Routine>),
 }
 
 impl Target {
@@ -53,13 +55,13 @@ impl Target {
             Target::Relation(relation) => Object::Relation(Box::new(Relation { acl, ..*relation })),
             Target::Schema(schema) => Object::Schema(Schema { acl, ..schema }),
             Target::Database(database) => Object::Database(crate::catalog::Database { acl, ..database }),
-            Target::Routine(routine) => Object::Routine(Routine { acl, ..routine }),
+            Target::Routine(routine) => Object::Routine(Routine { acl, ..*routine }),
         }
     }
 }
 
 impl Ddl<'_> {
-    fn grantees(&self, written: &[RoleSpec]) -> SqlResult<Vec<u32>> {
+    pub(super) fn grantees(&self, written: &[RoleSpec]) -> SqlResult<Vec<u32>> {
         let find = |grantee: &RoleSpec| match grantee {
             RoleSpec::Named(name) if fold(name) == "public" => Ok(PUBLIC_ROLE),
             role => self.role_id(&self.role_name(role)),
@@ -127,7 +129,23 @@ impl Ddl<'_> {
     pub(super) fn grant(&self, grant: &Grant) -> SqlResult<()> {
         let (catalog, me, change) = (self.catalog(), self.owner(), grant.action);
         let grantees = self.privilege_grantees(&grant.grantees, change)?;
-        for target in self.targets(&grant.target)? {
+        for mut target in self.targets(&grant.target)? {
+            match &mut target {
+                Target::Relation(table) => {
+                    self.grant_on_columns(table, grant, &grantees)?;
+                    if grant.privileges == PrivilegeList::Named(Vec::new()) {
+                        self.put(Object::Relation(table.clone()))?;
+                        continue;
+                    }
+                }
+                _ if grant.on_columns.is_empty() => {}
+                _ => {
+                    return Err(SqlError::new(
+                        SqlState::INVALID_GRANT_OPERATION,
+                        "column privileges are only valid for relations",
+                    ));
+                }
+            }
             let object = target.guarded();
             let (class, owner) = (object.class, object.owner);
             let asked = privileges(&grant.privileges, class)?;
@@ -160,7 +178,7 @@ impl Ddl<'_> {
     }
 
     /// The privileges that a role may grant on an object with this list and owner.
-    fn grant_options(&self, acl: &Acl, role: u32, owner: u32) -> Privileges {
+    pub(super) fn grant_options(&self, acl: &Acl, role: u32, owner: u32) -> Privileges {
         let roles = self.catalog().roles_of(role);
         if roles.contains(&owner) {
             return Privileges::MAX;
@@ -170,7 +188,7 @@ impl Ddl<'_> {
     }
 
     /// Revokes what a role granted with the options that it had `before` and has lost; 2BP01 without CASCADE.
-    fn revoke_dependents(
+    pub(super) fn revoke_dependents(
         &self,
         acl: &mut Acl,
         (role, before): (u32, Privileges),
@@ -230,23 +248,36 @@ impl Ddl<'_> {
                 self.inside(schemas, |relation| relation.kind == RelationKind::Sequence)
             }
             GrantTarget::AllInSchemas(DefaultClass::Functions, schemas) => {
-                let mut found = Vec::new();
-                for schema in schemas {
-                    let schema = self.schema_named(schema)?.id;
-                    let routines = self
-                        .catalog()
-                        .routines
-                        .values()
-                        .filter(|routine| routine.schema == schema);
-                    found.extend(routines.map(|routine| Target::Routine(Routine::clone(routine))));
-                }
-                Ok(found)
+                self.routines_inside(schemas, RoutineClass::Routine)
             }
+            GrantTarget::RoutinesInSchemas(class, schemas) => self.routines_inside(schemas, *class),
             GrantTarget::Functions(functions) => {
-                let routine = |function| Ok(Target::Routine(Routine::clone(&*self.find_routine(function)?)));
+                let routine = |function| {
+                    Ok(Target::Routine(Box::new(Routine::clone(
+                        &*self.find_routine(function)?,
+                    ))))
+                };
                 functions.iter().map(routine).collect()
             }
         }
+    }
+
+    fn routines_inside(&self, schemas: &[Ident], class: RoutineClass) -> SqlResult<Vec<Target>> {
+        let schemas: Vec<u32> = schemas
+            .iter()
+            .map(|name| Ok(self.schema_named(name)?.id))
+            .collect::<SqlResult<_>>()?;
+        let is_wanted = |routine: &Routine| {
+            schemas.contains(&routine.schema)
+                && (class == RoutineClass::Routine || routine.traits.is_procedure == (class == RoutineClass::Procedure))
+        };
+        Ok(self
+            .catalog()
+            .routines
+            .values()
+            .filter(|routine| is_wanted(routine))
+            .map(|routine| Target::Routine(Box::new(Routine::clone(routine))))
+            .collect())
     }
 
     fn inside(&self, schemas: &[Ident], is_wanted: impl Fn(&Relation) -> bool) -> SqlResult<Vec<Target>> {

@@ -11,11 +11,13 @@
 // The future of a modifying statement nests down to the shards' locks; the compiler's default is 128.
 #![recursion_limit = "256"]
 
+mod aggregate;
 mod alter_column;
 mod alter_constraint;
 mod alter_index;
 mod alter_table;
 mod analyze;
+mod column_grant;
 mod column_type;
 mod comment;
 mod concurrent_index;
@@ -46,15 +48,18 @@ mod materialized;
 mod names;
 mod owned;
 mod owner;
+mod part;
 mod partition;
 mod partition_bound;
 mod partition_keys;
+mod policy;
 mod propagate;
 mod rebuild;
 mod references;
 mod rename_type;
 mod role;
 mod routine;
+mod routine_options;
 mod row_type;
 pub mod scram;
 mod sequence;
@@ -62,6 +67,7 @@ mod settings;
 mod shard_key;
 mod storage_parameters;
 pub mod temporary;
+mod trigger;
 mod truncate;
 mod validate;
 mod view;
@@ -123,6 +129,12 @@ impl<'a> Ddl<'a> {
             Command::AlterDefaultPrivileges(alter) => self.change_defaults(alter)?,
             Command::AlterFunction(alter) => self.alter_function(alter)?,
             Command::AlterIndex(alter) => self.alter_index(alter).await?,
+            Command::AlterPolicy(alter) => self.alter_policy(alter).await?,
+            Command::CreateAggregate(create) => self.create_aggregate(create).await?,
+            Command::CreatePolicy(create) => self.create_policy(create).await?,
+            Command::CreateTrigger(create) => self.create_trigger(create).await?,
+            Command::DropPart(drop) => self.drop_part(drop).await?,
+            Command::RenamePart(part, name) => self.rename_part(part, name).await?,
             Command::AlterRole(alter) => self.alter_role(alter)?,
             Command::AlterRoleSetting(alter) => self.alter_role_setting(alter)?,
             Command::AlterSchema(alter) => self.alter_schema(alter)?,
@@ -172,7 +184,8 @@ impl<'a> Ddl<'a> {
     /// Binds a query of the statement.
     fn bind_query(&self, query: &sqlparser::ast::Query) -> SqlResult<crate::bind::BoundStatement> {
         let types: Vec<u32> = self.parameters.iter().map(|ty| ty.oid).collect();
-        let mut binder = Binder::new(self.catalog(), &*self.context.session, &types);
+        let mut binder = Binder::new(self.catalog(), &*self.context.session, &types)
+            .with_variables(self.context.calls.variables.clone());
         binder.bind_query(query, &self.statement.text, self.statement.offset)
     }
 

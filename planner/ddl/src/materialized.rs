@@ -70,7 +70,7 @@ impl Ddl<'_> {
             self.check_concurrent_refresh(&found, is_empty)?;
         }
         self.lock_table(&found, Mode::AccessExclusive).await?;
-        check_unused(&*self.context.session, &found, "REFRESH MATERIALIZED VIEW")?;
+        check_unused(self.context, &found, "REFRESH MATERIALIZED VIEW")?;
         let transaction = &self.context.transaction;
         transaction.clear_table(found.id)?;
         for index in found.indexes.iter().filter(|index| !index.primary) {
@@ -78,14 +78,7 @@ impl Ddl<'_> {
         }
         let mut table = Relation::clone(&found);
         table.is_unpopulated = is_empty;
-        // The statement that calls a function goes on with the catalog that it was planned for.
-        if !self.context.calls.is_in_function() {
-            self.put_relation(&table)?;
-        } else if found.is_unpopulated != is_empty {
-            return Err(SqlError::unsupported(
-                "changing whether a materialized view is populated from within a function",
-            ));
-        }
+        self.put_relation(&table)?;
         if !is_empty {
             // The owner wrote the query and can read the result, so it must not gain the privileges of whoever refreshes.
             let _owner = AsOwner::enter(&*self.context.session, found.owner);

@@ -43,6 +43,18 @@ impl Ddl<'_> {
                 .retain(|item| !roles.contains(&item.grantee) && !roles.contains(&item.grantor));
             Ok(acl.0.len() != before)
         })?;
+        let is_here = |table: &Relation| {
+            self.catalog()
+                .schemas
+                .get(&table.schema)
+                .is_some_and(|schema| schema.database == database)
+        };
+        for table in self.relations_so_far(is_here) {
+            let mut table = Relation::clone(&table);
+            if super::column_grant::forget_roles(&mut table, roles) {
+                self.put_remark(&table)?;
+            }
+        }
         for role in self.catalog().roles.values() {
             let mut role = role.clone();
             let before = role.default_acls.clone();
@@ -94,8 +106,9 @@ impl Ddl<'_> {
             }
         }
         for known in catalog.relations.values().filter(|relation| is_here(relation.schema)) {
-            let mut known = Relation::clone(known);
+            let (old, mut known) = (known.owner, Relation::clone(known));
             if change(&self.describe_relation(&known), &mut known.owner, known.acl.as_mut())? {
+                super::column_grant::give_columns(&mut known, old);
                 match known.kind {
                     RelationKind::Table => self.put_remark(&known)?,
                     // Whoever reads a view does so with its owner's rights.

@@ -52,7 +52,7 @@ impl Ddl<'_> {
                 .detail("This operation is not supported for materialized views."));
         }
         self.check_parent_persistence(&found, &parent, "attach")?;
-        check_unused(&*self.context.session, &found, "ALTER TABLE")?;
+        check_unused(self.context, &found, "ALTER TABLE")?;
         if found.is_partition() {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -272,7 +272,7 @@ impl Ddl<'_> {
                 continue;
             };
             for member in self.catalog().family_of(table) {
-                check_unused(&*self.context.session, self.relation_by_id(member)?, "ALTER TABLE")?;
+                check_unused(self.context, self.relation_by_id(member)?, "ALTER TABLE")?;
             }
         }
         Ok(())

@@ -61,7 +61,7 @@ impl Ddl<'_> {
                 self.check_owner(&before)?;
             }
             self.lock_table(&before, Mode::AccessExclusive).await?;
-            check_unused(&*self.context.session, &before, "ALTER TABLE")?;
+            check_unused(self.context, &before, "ALTER TABLE")?;
             let mut table = Relation::clone(&before);
             self.lose_constraints(&mut table, old, new);
             self.lose_columns(&mut table, old, new, alter).await?;

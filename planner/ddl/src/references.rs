@@ -70,6 +70,7 @@ impl Ddl<'_> {
         let mut only = table.clone();
         only.constraints = vec![table.constraints[at].clone()];
         only.indexes.clear();
+        only.triggers = Default::default();
         let program = Arc::new(self.program_of(&only)?);
         let mut context = self.context.clone();
         context.catalog = catalog;

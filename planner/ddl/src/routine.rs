@@ -1,8 +1,8 @@
-//! CREATE, ALTER and DROP FUNCTION, of functions in LANGUAGE sql.
+//! CREATE, ALTER and DROP of functions and procedures.
 
 use std::sync::Arc;
 
-use sqlparser::ast::DataType;
+use sqlparser::ast::{DataType, ObjectName};
 
 use super::Ddl;
 use super::dependents::Dependent;
@@ -10,113 +10,111 @@ use super::names::{fold, ident_position};
 use crate::bind::{Binder, Purpose, Site};
 use crate::catalog::acl::ObjectClass;
 use crate::catalog::registry::Object;
-use crate::catalog::{ArgMode, Relation, Routine, RoutineArg, RoutineBody, acl};
+use crate::catalog::{ArgMode, Catalog, Language, Relation, Routine, RoutineArg, RoutineBody, acl};
 use crate::parse::ddl::{
     AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
-    FunctionName, FunctionResult, Parallel, Volatility,
+    FunctionName, FunctionResult, LIKE_COLUMN, RoutineClass,
 };
+use crate::parse::plpgsql::TypeName;
+use crate::types::function::Function;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type, parse, stored};
 use planner_binder::deparse::signature;
-use planner_executor::routine::bind_statements;
+use planner_executor::routine::{check_statements, compile};
 
 impl Ddl<'_> {
-    /// CREATE [OR REPLACE] FUNCTION
+    /// CREATE [OR REPLACE] FUNCTION or PROCEDURE
     pub(super) async fn create_function(&self, create: &CreateFunction) -> SqlResult<()> {
-        self.check_language(create)?;
-        let mut args = self.arguments(&create.arguments)?;
-        let (returns, is_set) = self.result(create.result.as_ref(), &mut args)?;
-        let (schema, name) = self.target(&create.name)?;
-        let routine = Routine {
+        let language = language_of(create)?;
+        let mut routine = self.new_routine(&create.name, self.body(create.body.as_ref())?)?;
+        routine.args = self.arguments(&create.arguments)?;
+        (routine.traits.language, routine.traits.is_procedure) = (language, create.is_procedure);
+        self.set_result(&mut routine, create.result.as_ref())?;
+        self.set_options(&mut routine, &create.options)?;
+        check_types(&routine)?;
+
+        let mut routine = self.in_place_of_known(routine, create.or_replace).await?;
+        if self.context.session.setting("check_function_bodies").as_deref() != Some("off") {
+            self.check_body(&routine)?;
+        }
+        if let RoutineBody::Return(text) = &routine.body {
+            routine.body = RoutineBody::Return(self.resolved(text, Site::Return(&routine)));
+        }
+        self.put_routine(routine)
+    }
+
+    /// A function without arguments, result or OID.
+    pub(super) fn new_routine(&self, name: &ObjectName, body: RoutineBody) -> SqlResult<Routine> {
+        let (schema, name) = self.target(name)?;
+        Ok(Routine {
             id: 0,
             schema: schema.id,
             name,
             owner: self.owner(),
-            args,
-            returns,
-            is_set,
-            volatility: match create.volatility {
-                Some(Volatility::Immutable) => 'i',
-                Some(Volatility::Stable) => 's',
-                Some(Volatility::Volatile) | None => 'v',
-            },
-            strict: create.strict == Some(true),
-            parallel: match create.parallel {
-                Some(Parallel::Safe) => 's',
-                Some(Parallel::Restricted) => 'r',
-                Some(Parallel::Unsafe) | None => 'u',
-            },
-            body: body(create.body.as_ref())?,
+            args: Vec::new(),
+            returns: Type::VOID,
+            is_set: false,
+            volatility: 'v',
+            strict: false,
+            parallel: 'u',
+            body,
             acl: self.initial_acl(ObjectClass::Function, self.owner(), schema.id),
             comment: None,
+            traits: Default::default(),
+        })
+    }
+
+    /// Gives a new routine its OID: that of the one it replaces, if there is one.
+    pub(super) async fn in_place_of_known(&self, routine: Routine, or_replace: bool) -> SqlResult<Routine> {
+        let is_it = |known: &&Arc<Routine>| {
+            known.schema == routine.schema && known.name == routine.name && known.input_types() == routine.input_types()
         };
-        let types = routine.input_types();
-        let known =
-            self.catalog().routines.values().find(|known| {
-                known.schema == routine.schema && known.name == routine.name && known.input_types() == types
-            });
-        let routine = match known {
-            Some(known) if create.or_replace => {
+        match self.catalog().routines.values().find(is_it) {
+            Some(known) if or_replace => {
                 self.check_routine_owner(known)?;
-                self.replacing(known, routine)?
+                self.replacing(known, routine)
             }
-            Some(_) => {
-                return Err(SqlError::new(
-                    SqlState::DUPLICATE_FUNCTION,
-                    format!("function \"{}\" already exists with same argument types", routine.name),
-                ));
-            }
-            None => Routine {
+            Some(_) => Err(SqlError::new(
+                SqlState::DUPLICATE_FUNCTION,
+                format!("function \"{}\" already exists with same argument types", routine.name),
+            )),
+            None => Ok(Routine {
                 id: self.allocate_oid().await?,
                 ..routine
-            },
-        };
-        let is_checked = self.context.session.setting("check_function_bodies").as_deref() != Some("off");
-        let is_generic = |ty: u32| types::info(ty).is_some_and(|info| info.kind == b'p');
-        if is_checked && !types.iter().any(|ty| is_generic(*ty)) {
-            self.check_body(&routine)?;
+            }),
         }
-        let mut routine = routine;
-        if let RoutineBody::Return(text) = &routine.body {
-            routine.body = RoutineBody::Return(self.resolved(text, Site::Return(&routine)));
-        }
-        if known.is_some() {
+    }
+
+    pub(super) fn put_routine(&self, routine: Routine) -> SqlResult<()> {
+        if self.catalog().routines.contains_key(&routine.id) {
             // What was compiled with the old body is compiled again.
             for relation in self.users_of_routine(&routine)?.iter().filter_map(Dependent::host) {
                 self.put_remark(relation)?;
             }
         }
-        self.put(Object::Routine(routine))?;
-        Ok(())
+        self.put(Object::Routine(routine))
     }
 
     fn check_routine_owner(&self, routine: &Routine) -> SqlResult<()> {
-        self.check_owned(routine.owner, "function", &routine.name)
+        self.check_owned(routine.owner, routine.word(), &routine.name)
     }
 
-    fn check_language(&self, create: &CreateFunction) -> SqlResult<()> {
-        let language = match (&create.language, &create.body) {
-            (Some(language), _) => language.to_lowercase(),
-            (None, Some(FunctionBody::Return(_))) => "sql".into(),
-            (None, _) => {
-                return Err(SqlError::new(
-                    SqlState::INVALID_FUNCTION_DEFINITION,
-                    "no language specified",
-                ));
+    fn body(&self, written: Option<&FunctionBody>) -> SqlResult<RoutineBody> {
+        let qualified = |statement| stored::qualified_statement(self.catalog(), &*self.context.session, statement);
+        match written {
+            Some(FunctionBody::Return(expression)) => Ok(RoutineBody::Return(parse::print(expression))),
+            Some(FunctionBody::Text(text)) => Ok(RoutineBody::Statements(text.clone())),
+            Some(FunctionBody::Atomic(statements)) => {
+                Ok(RoutineBody::Atomic(statements.iter().map(qualified).collect()))
             }
-        };
-        match language.as_str() {
-            "sql" => Ok(()),
-            "plpgsql" | "c" | "internal" => Err(SqlError::unsupported(format!("a function in LANGUAGE {language}"))
-                .hint("Functions can be written in LANGUAGE sql.")),
-            _ => Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("language \"{language}\" does not exist"),
+            None => Err(SqlError::new(
+                SqlState::INVALID_FUNCTION_DEFINITION,
+                "no function body specified",
             )),
         }
     }
 
-    fn arguments(&self, written: &[FunctionArgument]) -> SqlResult<Vec<RoutineArg>> {
+    pub(super) fn arguments(&self, written: &[FunctionArgument]) -> SqlResult<Vec<RoutineArg>> {
         let refuse = |message: &str| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
         let mut args: Vec<RoutineArg> = Vec::with_capacity(written.len());
         for arg in written {
@@ -127,7 +125,10 @@ impl Ddl<'_> {
                 ArgumentMode::Variadic => ArgMode::Variadic,
             };
             let name = arg.name.as_ref().map(fold);
-            let is_taken = |known: &RoutineArg| known.name == name && known.mode.is_input() == mode.is_input();
+            let is_taken = |known: &RoutineArg| {
+                known.name == name
+                    && ((known.mode.is_input() && mode.is_input()) || (known.mode.is_output() && mode.is_output()))
+            };
             if let Some(name) = &name
                 && args.iter().any(is_taken)
             {
@@ -142,7 +143,13 @@ impl Ddl<'_> {
             if !mode.is_input() && arg.default.is_some() {
                 return refuse("only input parameters can have default values");
             }
-            let ty = self.routine_type(&arg.data_type)?;
+            let (ty, of_domain) = self.routine_type(&arg.data_type)?;
+            if mode == ArgMode::Variadic
+                && types::element_of(ty.oid).is_none()
+                && ![oid::ANYARRAY, oid::ANYCOMPATIBLEARRAY, oid::ANY].contains(&ty.oid)
+            {
+                return refuse("VARIADIC parameter must be an array");
+            }
             let default = arg.default.as_ref().map(|default| self.default_text(default, ty));
             if let Some(text) = &default {
                 let (catalog, session) = (self.catalog(), &*self.context.session);
@@ -154,67 +161,84 @@ impl Ddl<'_> {
                 ty,
                 mode,
                 default,
+                of_domain,
             });
         }
         Ok(args)
     }
 
-    /// The result's type, and whether it is a set; columns of RETURNS TABLE join the arguments.
-    fn result(&self, written: Option<&FunctionResult>, args: &mut Vec<RoutineArg>) -> SqlResult<(Type, bool)> {
+    /// Sets the result's type, and whether it is a set; columns of RETURNS TABLE join the arguments.
+    fn set_result(&self, routine: &mut Routine, written: Option<&FunctionResult>) -> SqlResult<()> {
         let refuse = |message: String| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
         if let Some(FunctionResult::Table(columns)) = written {
-            if args.iter().any(|arg| arg.mode.is_output()) {
+            if routine.args.iter().any(|arg| arg.mode.is_output()) {
                 return refuse("OUT and INOUT arguments aren't allowed in TABLE functions".into());
             }
             for (name, data_type) in columns {
-                args.push(RoutineArg {
+                let (ty, of_domain) = self.routine_type(data_type)?;
+                routine.args.push(RoutineArg {
                     name: Some(fold(name)),
-                    ty: self.routine_type(data_type)?,
+                    ty,
                     mode: ArgMode::Table,
                     default: None,
+                    of_domain,
                 });
             }
         }
-        let outputs: Vec<Type> = args
+        let outputs: Vec<_> = routine
+            .args
             .iter()
             .filter(|arg| arg.mode.is_output())
-            .map(|arg| arg.ty)
+            .map(|arg| (arg.ty, arg.of_domain))
             .collect();
-        let of_outputs = match outputs.as_slice() {
-            [] => None,
-            [one] => Some(*one),
-            _ => Some(Type::RECORD),
+        let of_outputs = match (outputs.as_slice(), routine.traits.is_procedure) {
+            ([], true) => Some((Type::VOID, None)),
+            ([], false) => None,
+            ([one], false) => Some(*one),
+            _ => Some((Type::RECORD, None)),
         };
-        let (declared, is_set) = match written {
-            None => (None, false),
-            Some(FunctionResult::Table(_)) => (None, true),
-            Some(FunctionResult::Value(ty)) => (Some(self.routine_type(ty)?), false),
-            Some(FunctionResult::SetOf(ty)) => (Some(self.routine_type(ty)?), true),
+        let declared = match written {
+            Some(_) if routine.traits.is_procedure => {
+                return Err(SqlError::new(
+                    SqlState::SYNTAX_ERROR,
+                    "syntax error at or near \"RETURNS\"",
+                ));
+            }
+            None | Some(FunctionResult::Table(_)) => None,
+            Some(FunctionResult::Value(ty) | FunctionResult::SetOf(ty)) => Some(self.routine_type(ty)?),
         };
-        match (declared, of_outputs) {
-            (Some(declared), Some(outputs)) if declared != outputs => refuse(format!(
-                "function result type must be {} because of OUT parameters",
-                signature::type_name(&*self.context.session, outputs)
-            )),
-            (Some(ty), _) | (None, Some(ty)) => Ok((ty, is_set)),
-            (None, None) => refuse("function result type must be specified".into()),
-        }
+        routine.is_set = matches!(written, Some(FunctionResult::Table(_) | FunctionResult::SetOf(_)));
+        (routine.returns, routine.traits.result_domain) = match (declared, of_outputs) {
+            (Some(declared), Some(outputs)) if declared != outputs => {
+                return refuse(format!(
+                    "function result type must be {} because of OUT parameters",
+                    signature::type_name(&*self.context.session, outputs.0)
+                ));
+            }
+            (Some(ty), _) | (None, Some(ty)) => ty,
+            (None, None) => return refuse("function result type must be specified".into()),
+        };
+        Ok(())
     }
 
-    /// A type without its modifier, which functions ignore.
-    fn routine_type(&self, data_type: &DataType) -> SqlResult<Type> {
+    /// A type without its modifier, which functions ignore, and the domain that is named.
+    pub(super) fn routine_type(&self, data_type: &DataType) -> SqlResult<(Type, Option<u32>)> {
+        if let DataType::Custom(name, modifiers) = data_type
+            && *modifiers == [LIKE_COLUMN]
+            && let Some((last, table @ [_, ..])) = name.0.split_last()
+        {
+            let table = self.find(&ObjectName(table.to_vec()))?;
+            let at = super::alter_table::column_at(table, last.as_ident().expect("read as a name"))?;
+            let column = &table.columns[usize::from(at)];
+            let shown = signature::type_name(&*self.context.session, column.domain.map_or(column.ty, Type::new));
+            self.notice(
+                SqlState::SUCCESSFUL_COMPLETION,
+                format!("type reference {name}%TYPE converted to {shown}"),
+            );
+            return Ok((Type::new(column.ty.oid), column.domain));
+        }
         let binder = Binder::new(self.catalog(), &*self.context.session, &[]);
-        if binder.domain_of(data_type).is_some() {
-            return Err(SqlError::unsupported("a domain as the type of an argument or a result"));
-        }
-        let ty = binder.type_of(data_type)?;
-        if ty.oid == oid::TRIGGER {
-            return Err(SqlError::new(
-                SqlState::INVALID_FUNCTION_DEFINITION,
-                "SQL functions cannot return type trigger",
-            ));
-        }
-        Ok(Type::new(ty.oid))
+        Ok((Type::new(binder.type_of(data_type)?.oid), binder.domain_of(data_type)))
     }
 
     /// OR REPLACE changes what a function does, not what its callers were bound to.
@@ -222,12 +246,21 @@ impl Ddl<'_> {
         let refuse = |message: String| {
             let call = signature::signature(self.catalog(), &*self.context.session, known);
             Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message)
-                .hint(format!("Use DROP FUNCTION {call} first.")))
+                .hint(format!("Use DROP {} {call} first.", known.word().to_uppercase())))
         };
-        if known.returns != new.returns || known.is_set != new.is_set {
+        if known.word() != new.word() {
+            let article = if known.aggregate().is_some() {
+                "an aggregate function"
+            } else {
+                &format!("a {}", known.word())
+            };
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot change routine kind")
+                .detail(format!("\"{}\" is {article}.", known.name)));
+        }
+        if known.declared_result() != new.declared_result() || known.is_set != new.is_set {
             return refuse("cannot change return type of existing function".into());
         }
-        if known.columns() != new.columns() {
+        if known.returns == Type::RECORD && known.columns() != new.columns() {
             return refuse("cannot change return type of existing function".into())
                 .map_err(|error: SqlError| error.detail("Row type defined by OUT parameters is different."));
         }
@@ -248,21 +281,41 @@ impl Ddl<'_> {
         })
     }
 
-    /// Binds a body to find what is wrong with it; errors point into the statement, where it has the body as it is.
+    /// Compiles or binds a body to find what is wrong with it; errors point into the statement, where it has the body as it is.
     fn check_body(&self, routine: &Routine) -> SqlResult<()> {
-        let types = routine.input_types();
-        let (catalog, session) = (self.catalog(), &*self.context.session);
-        let origin = match &routine.body {
-            RoutineBody::Statements(text) => self.statement.text.find(text.as_str()).filter(|_| !text.is_empty()),
-            RoutineBody::Return(_) => None,
-        };
+        let origin = self
+            .statement
+            .text
+            .find(routine.source())
+            .filter(|_| !routine.source().is_empty());
         let origin = origin.map(|at| self.statement.offset + self.statement.text[..at].chars().count() as u32);
-        bind_statements(catalog, session, routine, &types, routine.result(), origin)
-            .map(drop)
-            .map_err(|error| match error.fields().position {
+        if routine.traits.language == Language::Plpgsql {
+            let program = compile(routine).map_err(|error| match origin {
+                Some(origin) => error.shifted(origin),
+                None => error.in_internal(routine.source(), 0),
+            })?;
+            return program.variables.iter().try_for_each(|variable| match &variable.ty {
+                TypeName::Named(data_type) => self
+                    .column_type(data_type)
+                    .map(drop)
+                    .map_err(|error| error.with_position(|_| None)),
+                _ => Ok(()),
+            });
+        }
+        if routine.inputs().any(|arg| is_generic(arg.ty.oid)) {
+            return Ok(());
+        }
+        // It may call itself.
+        let mut catalog = Catalog::clone(self.catalog());
+        if !catalog.routines.contains_key(&routine.id) {
+            catalog.add_routine(routine.clone());
+        }
+        check_statements(&catalog, &*self.context.session, routine, origin).map_err(|error| {
+            match error.fields().position {
                 Some(_) => error,
                 None => error.context(|| format!("SQL function \"{}\"", routine.name)),
-            })
+            }
+        })
     }
 
     /// The function a statement names.
@@ -277,35 +330,52 @@ impl Ddl<'_> {
         }
         let mut found = self.catalog().routines_named(session, schema.as_deref(), &name);
         let shown = schema.map_or_else(|| name.clone(), |schema| format!("{schema}.{name}"));
-        let missing = match &named.input_types {
-            None => format!("could not find a function named \"{shown}\""),
+        let word = match named.class {
+            RoutineClass::Procedure => "procedure",
+            RoutineClass::Aggregate => "aggregate",
+            RoutineClass::Function | RoutineClass::Routine => "function",
+        };
+        let routine_of = |function: &Function| self.catalog().routines[&function.oid].clone();
+        let (called, missing) = match &named.input_types {
+            None => {
+                found.retain(|function| {
+                    named.class == RoutineClass::Routine
+                        || routine_of(function).traits.is_procedure == (named.class == RoutineClass::Procedure)
+                });
+                (shown.clone(), format!("could not find a {word} named \"{shown}\""))
+            }
             Some(written) => {
                 let types: Vec<Type> = written
                     .iter()
-                    .map(|ty| self.routine_type(ty))
+                    .map(|ty| Ok(self.routine_type(ty)?.0))
                     .collect::<SqlResult<_>>()?;
-                found.retain(|function| function.args.iter().copied().eq(types.iter().map(|ty| ty.oid)));
-                let types = types.iter().map(|ty| signature::type_name(session, *ty));
-                format!(
-                    "function {shown}({}) does not exist",
-                    types.collect::<Vec<_>>().join(", ")
-                )
+                let oids: Vec<u32> = types.iter().map(|ty| ty.oid).collect();
+                found.retain(|function| function.args == oids || routine_of(function).input_types() == oids);
+                let types: Vec<String> = types.iter().map(|ty| signature::type_name(session, *ty)).collect();
+                let called = format!("{shown}({})", types.join(", "));
+                (called.clone(), format!("{word} {called} does not exist"))
             }
         };
-        match found.as_slice() {
-            [one] => self.catalog().routines.get(&one.oid).cloned(),
-            [_, _, ..] if named.input_types.is_none() => {
-                return Err(SqlError::new(
-                    SqlState::AMBIGUOUS_FUNCTION,
-                    format!("function name \"{shown}\" is not unique"),
-                )
-                .hint("Specify the argument list to select the function unambiguously."));
-            }
-            // The schema that is looked into first.
-            [first, ..] => self.catalog().routines.get(&first.oid).cloned(),
-            [] => None,
+        if found.len() > 1 && named.input_types.is_none() {
+            let error = SqlError::new(
+                SqlState::AMBIGUOUS_FUNCTION,
+                format!("{word} name \"{shown}\" is not unique"),
+            );
+            return Err(error.hint(format!("Specify the argument list to select the {word} unambiguously.")));
         }
-        .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_FUNCTION, missing))
+        // The schema that is looked into first.
+        let routine = routine_of(
+            found
+                .first()
+                .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_FUNCTION, missing))?,
+        );
+        let problem = match (named.class, routine.word()) {
+            (RoutineClass::Function, "procedure") => format!("{called} is not a function"),
+            (RoutineClass::Procedure, "function" | "aggregate") => format!("{called} is not a procedure"),
+            (RoutineClass::Aggregate, "function" | "procedure") => format!("function {called} is not an aggregate"),
+            _ => return Ok(routine),
+        };
+        Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, problem))
     }
 
     /// DROP FUNCTION
@@ -317,13 +387,14 @@ impl Ddl<'_> {
                     if drop.if_exists
                         && matches!(
                             error.code(),
-                            SqlState::UNDEFINED_FUNCTION | SqlState::INVALID_SCHEMA_NAME
+                            SqlState::UNDEFINED_FUNCTION | SqlState::INVALID_SCHEMA_NAME | SqlState::UNDEFINED_OBJECT
                         ) =>
                 {
                     let message = error
                         .fields()
                         .message
-                        .replace("could not find a function named \"", "function ");
+                        .replace("could not find a ", "")
+                        .replace(" named \"", " ");
                     let message = match named.input_types {
                         Some(_) => message,
                         None => format!("{}() does not exist", message.trim_end_matches('"')),
@@ -333,6 +404,13 @@ impl Ddl<'_> {
                 }
                 found => found?,
             };
+            if named.class == RoutineClass::Function && routine.aggregate().is_some() {
+                let error = SqlError::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("\"{}\" is an aggregate function", routine.name),
+                );
+                return Err(error.hint("Use DROP AGGREGATE to drop aggregate functions."));
+            }
             if !self.owns_schema(routine.schema) {
                 self.check_routine_owner(&routine)?;
             }
@@ -350,6 +428,20 @@ impl Ddl<'_> {
     /// The objects whose definitions call a function.
     pub(super) fn users_of_routine(&self, routine: &Routine) -> SqlResult<Vec<Dependent>> {
         let mut users = self.definitions_with(|text| stored::calls(text, routine.id))?;
+        users.extend(self.all_parts_where(|_, trigger| trigger.function == routine.id, |_| Ok(false))?);
+        let uses_it = |other: &&Arc<Routine>| {
+            other
+                .aggregate()
+                .is_some_and(|aggregate| aggregate.step == routine.id || aggregate.finish == Some(routine.id))
+        };
+        users.extend(
+            self.catalog()
+                .routines
+                .values()
+                .filter(uses_it)
+                .cloned()
+                .map(Dependent::Routine),
+        );
         users.retain(|user| !matches!(user, Dependent::Routine(other) if other.id == routine.id));
         Ok(users)
     }
@@ -366,6 +458,13 @@ impl Ddl<'_> {
         let mut routine = Routine::clone(&*self.find_routine(&alter.function)?);
         self.check_routine_owner(&routine)?;
         match &alter.change {
+            FunctionChange::Options(_) if routine.aggregate().is_some() => {
+                return Err(SqlError::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("\"{}\" is an aggregate function", routine.name),
+                ));
+            }
+            FunctionChange::Options(options) => self.set_options(&mut routine, options)?,
             FunctionChange::OwnerTo(role) => {
                 let owner = self.new_owner_of(role)?;
                 self.check_taker((routine.owner, owner), routine.schema)?;
@@ -397,18 +496,43 @@ impl Ddl<'_> {
             );
             return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, message));
         }
-        self.put(Object::Routine(routine))?;
-        Ok(())
+        self.put_routine(routine)
     }
 }
 
-fn body(written: Option<&FunctionBody>) -> SqlResult<RoutineBody> {
-    match written {
-        Some(FunctionBody::Return(expression)) => Ok(RoutineBody::Return(parse::print(expression))),
-        Some(FunctionBody::Text(text)) => Ok(RoutineBody::Statements(text.clone())),
-        None => Err(SqlError::new(
-            SqlState::INVALID_FUNCTION_DEFINITION,
-            "no function body specified",
+/// Whether a type stands for others: a polymorphic type, or `record`.
+pub(super) fn is_generic(ty: u32) -> bool {
+    types::info(ty).is_some_and(|info| info.kind == b'p')
+}
+
+fn language_of(create: &CreateFunction) -> SqlResult<Language> {
+    let invalid = |message| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
+    let is_unquoted = matches!(create.body, Some(FunctionBody::Return(_) | FunctionBody::Atomic(_)));
+    match create.language.as_ref().map(|name| name.to_lowercase()).as_deref() {
+        None if !is_unquoted => invalid("no language specified"),
+        None | Some("sql") => Ok(Language::Sql),
+        Some("plpgsql") if is_unquoted => invalid("inline SQL function body only valid for language SQL"),
+        Some("plpgsql") => Ok(Language::Plpgsql),
+        Some(name @ ("c" | "internal")) => Err(SqlError::unsupported(format!("a function in LANGUAGE {name}"))
+            .hint("Functions can be written in LANGUAGE sql or plpgsql.")),
+        Some(name) => Err(SqlError::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("language \"{name}\" does not exist"),
         )),
+    }
+}
+
+/// Refuses types that a function cannot take or return.
+fn check_types(routine: &Routine) -> SqlResult<()> {
+    let invalid = |message: &str| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
+    let is_open = |ty: Type| is_generic(ty.oid) && types::format_type(ty).starts_with("any");
+    let results = routine.args.iter().filter(|arg| arg.mode.is_output()).map(|arg| arg.ty);
+    if results.chain([routine.returns]).any(is_open) && !routine.inputs().any(|arg| is_open(arg.ty)) {
+        return invalid("cannot determine result data type");
+    }
+    match (routine.returns.oid, routine.traits.language) {
+        (oid::TRIGGER, Language::Sql) => invalid("SQL functions cannot return type trigger"),
+        (oid::TRIGGER, _) if !routine.args.is_empty() => invalid("trigger functions cannot have declared arguments"),
+        _ => Ok(()),
     }
 }

@@ -52,7 +52,7 @@ impl Ddl<'_> {
         for (holder, columns) in self.holders_of(&ids) {
             let mut holder = Relation::clone(&holder);
             self.lock_table(&holder, Mode::AccessExclusive).await?;
-            check_unused(&*self.context.session, &holder, "ALTER TABLE")?;
+            check_unused(self.context, &holder, "ALTER TABLE")?;
             let reshaped = self.reshape_table(&mut holder, &columns, &catalog).await;
             self.context.session.see(&self.context.catalog);
             if !reshaped? {

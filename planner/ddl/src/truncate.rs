@@ -6,7 +6,7 @@ use txn::Mode;
 
 use super::Ddl;
 use super::known_paths::forget_documents;
-use crate::catalog::{Relation, acl};
+use crate::catalog::{Relation, TriggerTiming, acl};
 use crate::modify::deferred::check_unused;
 use crate::parse::ddl::Truncate;
 use crate::{Severity, SqlError, SqlResult, SqlState};
@@ -78,7 +78,14 @@ impl Ddl<'_> {
         }
         for table in &tables {
             self.lock_table(table, Mode::AccessExclusive).await?;
-            check_unused(&*self.context.session, table, "TRUNCATE")?;
+            check_unused(self.context, table, "TRUNCATE")?;
+        }
+        for table in &tables {
+            self.planner
+                .fire_truncate(self.context, table, TriggerTiming::Before)
+                .await?;
+        }
+        for table in &tables {
             self.context.transaction.clear_table(table.id)?;
             forget_documents(&self.context.transaction, table);
             for index in table.indexes.iter().filter(|index| !index.primary) {
@@ -89,6 +96,11 @@ impl Ddl<'_> {
             for table in &tables {
                 self.restart_sequences(table).await?;
             }
+        }
+        for table in &tables {
+            self.planner
+                .fire_truncate(self.context, table, TriggerTiming::After)
+                .await?;
         }
         tables.iter().try_for_each(|table| self.forget_row_count(table.id))
     }

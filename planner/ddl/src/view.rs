@@ -16,7 +16,6 @@ use crate::{SqlError, SqlResult, SqlState, Type, stored};
 
 impl Ddl<'_> {
     pub(super) async fn create_view(&self, create: &CreateView) -> SqlResult<()> {
-        let check_option = check_option(&create.options)?;
         let (bound, query) = self.bind_to_store(&create.query)?;
         if bound.rel.modifies() {
             return Err(SqlError::new(
@@ -86,28 +85,53 @@ impl Ddl<'_> {
             }
             None => self.new_relation(&schema, name, RelationKind::View).await?,
         };
-        view.columns = columns;
+        // A replaced view keeps the defaults, comments and privileges of its columns.
+        view.columns.extend(columns.into_iter().skip(view.columns.len()));
         view.view = Some(query.text);
-        view.check_option = check_option;
-        if check_option.is_some() {
-            let mut binder = Binder::new(self.catalog(), &*self.context.session, &[]);
-            let updatable = binder.updatability(&Arc::new(view.clone()))?;
-            let reason = match updatable {
-                Ok(columns) if columns.contains(&true) => None,
-                Ok(_) => Some("Views that have no updatable columns are not automatically updatable."),
-                Err(reason) => Some(reason),
-            };
-            if let Some(reason) = reason {
-                return Err(SqlError::new(
-                    SqlState::FEATURE_NOT_SUPPORTED,
-                    "WITH CHECK OPTION is supported only on automatically updatable views",
-                )
-                .hint(reason));
+        (view.check_option, view.row_security) = Default::default();
+        self.alter_view_options(&mut view, &create.options, true)?;
+        self.keep_read(&query.relations).await?;
+        self.put_relation(&view)
+    }
+
+    /// Sets or resets options of a view. WITH CHECK OPTION is read as one too.
+    pub(super) fn alter_view_options(&self, view: &mut Relation, options: &[Parameter], sets: bool) -> SqlResult<()> {
+        for (at, option) in options.iter().enumerate() {
+            check_once(&options[..at], option)?;
+            let value = sets.then(|| option.text());
+            match option.name.as_str() {
+                "check_option" if option.namespace.is_none() => {
+                    view.check_option = value.map(check_option).transpose()?
+                }
+                "security_invoker" if option.namespace.is_none() => {
+                    view.row_security.invoker = value.map(|value| flag(option, value)).transpose()?
+                }
+                "security_barrier" if option.namespace.is_none() => {
+                    view.row_security.barrier = value.map(|value| flag(option, value)).transpose()?
+                }
+                name if sets => {
+                    return Err(SqlError::new(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        format!("unrecognized parameter \"{name}\""),
+                    ));
+                }
+                _ => {}
             }
         }
-        self.keep_read(&query.relations).await?;
-        self.put_relation(&view)?;
-        Ok(())
+        if view.check_option.is_none() {
+            return Ok(());
+        }
+        let reason =
+            match Binder::new(self.catalog(), &*self.context.session, &[]).updatability(&Arc::new(view.clone()))? {
+                Ok(columns) if columns.contains(&true) => return Ok(()),
+                Ok(_) => "Views that have no updatable columns are not automatically updatable.",
+                Err(reason) => reason,
+            };
+        Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "WITH CHECK OPTION is supported only on automatically updatable views",
+        )
+        .hint(reason))
     }
 
     /// Locks what a query reads that is about to be stored: whoever drops or renames any of it waits, and finds the query then.
@@ -182,28 +206,26 @@ impl Ddl<'_> {
     }
 }
 
-/// `WITH (check_option = …)`, which `WITH CHECK OPTION` is read as too.
-fn check_option(options: &[Parameter]) -> SqlResult<Option<ViewCheck>> {
-    let mut check = None;
-    for (at, option) in options.iter().enumerate() {
-        if option.namespace.is_some() || option.name != "check_option" {
-            return Err(SqlError::unsupported(format!("option \"{}\" of a view", option.name)));
-        }
-        check_once(&options[..at], option)?;
-        let value = option.text();
-        check = Some(match value.to_ascii_lowercase().as_str() {
-            "local" => ViewCheck::Local,
-            "cascaded" => ViewCheck::Cascaded,
-            _ => {
-                return Err(SqlError::new(
-                    SqlState::INVALID_PARAMETER_VALUE,
-                    format!("invalid value for enum option \"check_option\": {value}"),
-                )
-                .detail("Valid values are \"local\" and \"cascaded\"."));
-            }
-        });
+fn check_option(value: &str) -> SqlResult<ViewCheck> {
+    match value.to_ascii_lowercase().as_str() {
+        "local" => Ok(ViewCheck::Local),
+        "cascaded" => Ok(ViewCheck::Cascaded),
+        _ => Err(SqlError::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid value for enum option \"check_option\": {value}"),
+        )
+        .detail("Valid values are \"local\" and \"cascaded\".")),
     }
-    Ok(check)
+}
+
+fn flag(option: &Parameter, value: &str) -> SqlResult<bool> {
+    match crate::types::input(Type::BOOL, value, &crate::eval::session::FixedSession::default()) {
+        Ok(storage::Datum::Bool(value)) => Ok(value),
+        _ => Err(SqlError::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid value for boolean option \"{}\": {value}", option.name),
+        )),
+    }
 }
 
 /// A view may grow columns at its end when it is replaced, nothing else.

@@ -36,6 +36,11 @@ pub trait ExecutionSession: SessionView {
     /// Restores the role and all settings as they were at the matching [`Self::enter_owner`].
     fn leave_owner(&self) {}
 
+    /// What the statements of functions need of the session; `None` if it is no client's.
+    fn host(&self) -> Option<&dyn crate::routine::RoutineHost> {
+        None
+    }
+
     /// Constraints that are looked at when the transaction ends; `None` if nothing can wait for that.
     fn deferred(&self) -> Option<&Mutex<crate::modify::Deferred>> {
         None

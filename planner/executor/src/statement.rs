@@ -40,7 +40,7 @@ pub enum DataPlan {
     Query(PlannedQuery),
     /// A data-modifying statement.
     Modify(Verb, Arc<Modify>, OnceLock<ModifyPlan>),
-    /// A data-modifying statement under WITH.
+    /// A data-modifying statement under WITH, or CALL.
     ModifyWithin(Verb, Query),
 }
 
@@ -53,6 +53,7 @@ impl DataStatement {
             StatementKind::Update => Verb::Update,
             StatementKind::Delete => Verb::Delete,
             StatementKind::Merge => Verb::Merge,
+            StatementKind::Call => Verb::Call,
         };
         let columns = bound.returns_rows.then(|| {
             let origins = bound.origins.iter().copied().chain(std::iter::repeat((0, 0)));
@@ -90,9 +91,9 @@ impl DataStatement {
         }
     }
 
-    /// Whether it writes rows of tables.
-    pub fn changes_rows(&self) -> bool {
-        matches!(self.plan, DataPlan::Modify(..) | DataPlan::ModifyWithin(..))
+    /// Whether it is CALL.
+    pub fn is_call(&self) -> bool {
+        matches!(self.plan, DataPlan::ModifyWithin(Verb::Call, _))
     }
 }
 
@@ -170,6 +171,7 @@ pub enum Verb {
     Update,
     Delete,
     Merge,
+    Call,
     Explain,
     Show,
 }

@@ -37,3 +37,14 @@ pub fn select_of(values: Vec<Expr>) -> Statement {
     select.projection = values.into_iter().map(SelectItem::UnnamedExpr).collect();
     Statement::Query(Box::new(ast::Statement::Query(query)))
 }
+
+/// The value of `SELECT value`.
+pub fn only_value(statement: &Statement) -> Option<&Expr> {
+    let ast::Statement::Query(query) = statement.tree()? else {
+        return None;
+    };
+    match query.body.as_select()?.projection.as_slice() {
+        [SelectItem::UnnamedExpr(value)] => Some(value),
+        _ => None,
+    }
+}

@@ -30,6 +30,7 @@ pub mod lexer;
 pub mod marker;
 mod merge;
 mod names;
+pub mod plpgsql;
 mod print;
 mod rewrite;
 mod special;
@@ -44,13 +45,13 @@ use std::sync::Arc;
 use sqlparser::parser::{Parser, ParserOptions};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-pub use compose::{cast_of, select_of};
+pub use compose::{cast_of, only_value, select_of};
 use dialect::CambiumDialect;
 use failure::Failure;
 pub use names::fold;
 use planner_types::{self as types, SqlError, SqlResult, SqlState};
 pub use print::print;
-pub use statement::{Parsed, Statement};
+pub use statement::{Parsed, Statement, writes};
 
 /// Deepest nesting of expressions and queries.
 pub const DEPTH_MAX: usize = 3000;
@@ -78,7 +79,10 @@ pub fn parse(sql: &str) -> SqlResult<Vec<Parsed>> {
 fn statements_of(sql: &str, lexemes: &[lexer::Lexeme]) -> SqlResult<Vec<Parsed>> {
     let mut statements = Vec::new();
     let mut counted = (0usize, 0u32);
-    for part in lexemes.split(|lexeme| lexeme.token.token == Token::SemiColon) {
+    let mut rest = lexemes;
+    while !rest.is_empty() {
+        let part = &rest[..statement_length(rest.iter().map(|lexeme| &lexeme.token.token))];
+        rest = rest.get(part.len() + 1..).unwrap_or_default();
         let (Some(first), Some(last)) = (part.first(), part.last()) else {
             continue;
         };
@@ -95,6 +99,29 @@ fn statements_of(sql: &str, lexemes: &[lexer::Lexeme]) -> SqlResult<Vec<Parsed>>
         });
     }
     Ok(statements)
+}
+
+/// The number of tokens before the semicolon that ends the first statement. Those inside BEGIN ATOMIC do not.
+fn statement_length<'t>(tokens: impl Iterator<Item = &'t Token>) -> usize {
+    let (mut count, mut depth, mut previous, mut creates) = (0, 0usize, "", false);
+    for token in tokens {
+        let word = match token {
+            Token::SemiColon if depth == 0 => break,
+            Token::Word(word) if word.quote_style.is_none() => word.value.as_str(),
+            Token::Period => ".",
+            _ => "",
+        };
+        match word {
+            "create" if count == 0 => creates = true,
+            "atomic" if creates && previous == "begin" => depth += 1,
+            _ if depth == 0 || matches!(previous, "." | "as") => {}
+            "case" => depth += 1,
+            "end" => depth -= 1,
+            _ => {}
+        }
+        (count, previous) = (count + 1, word);
+    }
+    count
 }
 
 /// Parses one statement with parameters, numbered from one, in the place of some of its literals: byte ranges in order, each

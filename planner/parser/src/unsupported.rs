@@ -7,10 +7,8 @@ use super::lexer;
 
 /// How statements begin, words of one space.
 const STATEMENTS: &[&str] = &[
-    "CALL",
     "CLUSTER",
     "COMMIT PREPARED",
-    "DO",
     "IMPORT FOREIGN SCHEMA",
     "LOAD",
     "PREPARE TRANSACTION",

@@ -192,6 +192,8 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         lock_granularity: None,
         shard_key: Vec::new(),
         family: Default::default(),
+        triggers: Default::default(),
+        row_security: Default::default(),
         version: 1,
     }
 }

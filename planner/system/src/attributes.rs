@@ -35,17 +35,17 @@ pub(super) fn has_default(column: &Column) -> bool {
 pub(super) fn attributes(rows: &mut Builder, context: &SystemContext<'_>) {
     for relation in visible(context) {
         for (number, column) in (1..).zip(columns_of(relation).iter()) {
-            attribute(rows, relation.id, number, column);
+            attribute(rows, context, relation.id, number, column);
         }
         for index in &relation.indexes {
             for (number, column) in (1..).zip(index_columns(relation, index)) {
-                attribute(rows, index.id, number, &column);
+                attribute(rows, context, index.id, number, &column);
             }
         }
     }
 }
 
-fn attribute(rows: &mut Builder, relation: u32, number: i16, column: &Column) {
+fn attribute(rows: &mut Builder, context: &SystemContext<'_>, relation: u32, number: i16, column: &Column) {
     let physical = Physical::of(column.ty.oid);
     let ty = declared_type(column);
     let identity = match column.identity {
@@ -56,6 +56,10 @@ fn attribute(rows: &mut Builder, relation: u32, number: i16, column: &Column) {
     rows.row([
         ("attrelid", id(relation)),
         ("attname", text(&column.name)),
+        (
+            "attacl",
+            super::builder::access(context.catalog, column.column_acl.as_ref()),
+        ),
         ("atttypid", id(if column.dropped { 0 } else { ty.oid })),
         ("attstattarget", Datum::Int4(if column.dropped { 0 } else { -1 })),
         ("attlen", Datum::Int2(physical.length)),

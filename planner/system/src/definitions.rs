@@ -8,9 +8,7 @@ use super::SystemContext;
 use super::builder::{Builder, id, text};
 use super::schema::{catalog_oid, part_oid, user};
 use crate::bind::{Definition, Site};
-use crate::catalog::{
-    ConstraintKind, FIRST_USER_OID, IndexSource, Relation, Routine, RoutineBody, UserType, UserTypeKind,
-};
+use crate::catalog::{ConstraintKind, FIRST_USER_OID, IndexSource, Relation, Routine, UserType, UserTypeKind};
 use crate::stored::{self, References};
 use crate::types;
 
@@ -78,6 +76,18 @@ impl Dependencies<'_, '_> {
         for text in parts.filter_map(|part| expression_of(&part.source)) {
             self.on_text(("pg_class", relation.id), text);
         }
+        for trigger in &relation.triggers.own {
+            self.on_function(("pg_trigger", trigger.id), trigger.function);
+            trigger
+                .condition
+                .iter()
+                .for_each(|text| self.on_text(("pg_trigger", trigger.id), text));
+        }
+        for policy in &relation.row_security.policies {
+            policy
+                .texts()
+                .for_each(|query| self.on_query(("pg_policy", policy.id), query));
+        }
         if let Some(query) = &relation.view {
             self.on_text(("pg_rewrite", relation.id), query);
             self.on_primary_keys(relation, query);
@@ -120,20 +130,36 @@ impl Dependencies<'_, '_> {
 
     fn of_routine(&mut self, routine: &Routine) {
         let object = ("pg_proc", routine.id);
-        self.on_type(object, 0, routine.returns.oid);
+        self.on_type(object, 0, routine.declared_result().oid);
         for arg in &routine.args {
-            self.on_type(object, 0, arg.ty.oid);
+            self.on_type(object, 0, arg.declared().oid);
             if let Some(text) = &arg.default {
                 self.on_text(object, text);
             }
         }
-        if let RoutineBody::Return(text) = &routine.body {
-            self.on_text(object, text);
-            let read = stored::relations_of(self.context.catalog, self.context.session, &format!("SELECT {text}"));
-            let read = read.unwrap_or_default().into_iter();
-            self.pairs
-                .extend(read.map(|relation| (object, 0, ("pg_class", relation))));
+        routine
+            .body_queries()
+            .iter()
+            .for_each(|query| self.on_query(object, query));
+        if let Some(aggregate) = routine.aggregate() {
+            self.on_type(object, 0, aggregate.state.oid);
+            [aggregate.step]
+                .into_iter()
+                .chain(aggregate.finish)
+                .for_each(|function| self.on_function(object, function));
         }
+    }
+
+    fn on_query(&mut self, object: Address, query: &str) {
+        self.on_text(object, query);
+        let read = stored::relations_of(self.context.catalog, self.context.session, query).unwrap_or_default();
+        self.pairs
+            .extend(read.into_iter().map(|relation| (object, 0, ("pg_class", relation))));
+    }
+
+    fn on_function(&mut self, object: Address, function: u32) {
+        self.pairs
+            .extend((function >= FIRST_USER_OID).then_some((object, 0, ("pg_proc", function))));
     }
 
     fn on_type(&mut self, object: Address, column: i32, ty: u32) {

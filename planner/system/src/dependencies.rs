@@ -28,7 +28,14 @@ struct Extension {
     comment: &'static str,
 }
 
-const EXTENSIONS: [Extension; 2] = [
+const EXTENSIONS: [Extension; 3] = [
+    Extension {
+        id: 13_004,
+        name: "plpgsql",
+        version: "1.0",
+        schema: PG_CATALOG,
+        comment: "PL/pgSQL procedural language",
+    },
     Extension {
         id: EXTENSION,
         name: EXTENSION_NAME,
@@ -196,6 +203,7 @@ fn extension_members(rows: &mut Builder, context: &SystemContext<'_>) {
         .chain(members)
         .map(|member| (EXTENSION, member))
         .collect();
+    members.push((EXTENSIONS[0].id, ("pg_language", super::routines::PLPGSQL_LANGUAGE)));
     if let Some(extension) = context
         .catalog
         .vector_schema(context.session)

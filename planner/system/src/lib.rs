@@ -23,6 +23,7 @@ mod objects;
 mod operator_classes;
 pub mod partition;
 mod pg_type;
+mod policies;
 mod prepared;
 mod properties;
 mod query;
@@ -33,6 +34,7 @@ pub mod settings;
 mod statements;
 mod statistics;
 mod structure;
+mod triggers;
 mod visibility;
 
 pub use planner_binder::catalog::system::{relations, sequence_row};
@@ -112,6 +114,11 @@ pub async fn rows(
         (PG_CATALOG, "pg_stat_ssl") => Box::pin(monitoring::ssl(&mut builder, &context)).await,
         (PG_CATALOG, "pg_stat_statements") => statements::entries(&mut builder, &context),
         (PG_CATALOG, "pg_stat_statements_info") => statements::info(&mut builder, &context),
+        (PG_CATALOG, "pg_trigger") => triggers::pg_trigger(&mut builder, &context),
+        (PG_CATALOG, "pg_policy") => policies::pg_policy(&mut builder, &context),
+        (PG_CATALOG, "pg_policies") => policies::pg_policies(&mut builder, &context),
+        (INFORMATION_SCHEMA, "triggers") => triggers::standard(&mut builder, &context),
+        (INFORMATION_SCHEMA, "triggered_update_columns") => triggers::update_columns(&mut builder, &context),
         (PG_CATALOG, "pg_stats") => statistics::columns(&mut builder, &context)?,
         (PG_CATALOG, "pg_sequences") => schema::sequence_parameters(&mut builder, &context)?,
         (PG_CATALOG, name @ ("pg_timezone_names" | "pg_timezone_abbrevs")) => return rows_of_function(name, &context),

@@ -4,15 +4,18 @@ use storage::Datum;
 
 use super::builder::{Builder, access, id, maybe, oid_vector, oids, text};
 use super::{SystemContext, expression, pg_type};
-use crate::catalog::{ArgMode, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, Routine, RoutineBody};
+use crate::catalog::{ArgMode, BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, Routine};
 use crate::functions::{self, Function, FunctionKind, Volatility};
-use crate::stored;
+
 use crate::types::{self, oid};
 
 /// OID of the language `internal`.
 const INTERNAL_LANGUAGE: u32 = 12;
 /// OID of the language `sql`.
 const SQL_LANGUAGE: u32 = 14;
+
+/// OID of the language `plpgsql`.
+pub(super) const PLPGSQL_LANGUAGE: u32 = 13_005;
 
 /// Schema of a function: our own have it in their name.
 pub(super) fn namespace(function: &str) -> u32 {
@@ -41,7 +44,10 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
         }
         "pg_operator" => pg_operator(rows, exists),
         "pg_cast" => pg_cast(rows, exists),
-        "pg_aggregate" => pg_aggregate(rows, built_in),
+        "pg_aggregate" => {
+            pg_aggregate(rows, built_in);
+            users_aggregates(rows, context);
+        }
         "pg_am" => pg_am(rows, has_vectors),
         "pg_language" => pg_language(rows),
         "pg_collation" => pg_collation(rows),
@@ -156,7 +162,15 @@ fn argument_defaults(context: &SystemContext<'_>, routine: &Routine) -> Datum {
 
 fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
     for routine in own_routines(context) {
-        let types = routine.input_types();
+        let (types, traits): (Vec<u32>, _) = (
+            routine.inputs().map(|arg| arg.declared().oid).collect(),
+            &routine.traits,
+        );
+        let settings: Vec<Datum> = traits
+            .settings
+            .iter()
+            .map(|(name, value)| text(format!("{name}={value}")))
+            .collect();
         let defaults = routine.inputs().filter(|arg| arg.default.is_some()).count();
         let variadic = routine.args.iter().find(|arg| arg.mode == ArgMode::Variadic);
         let has_modes = routine.args.iter().any(|arg| arg.mode != ArgMode::In);
@@ -168,27 +182,54 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
             ("pronamespace", id(routine.schema)),
             ("proowner", id(routine.owner)),
             ("proacl", access(context.catalog, routine.acl.as_ref())),
-            ("prolang", id(SQL_LANGUAGE)),
-            ("procost", Datum::Float4(100.0)),
-            ("prorows", Datum::Float4(if routine.is_set { 1000.0 } else { 0.0 })),
+            (
+                "prolang",
+                id(match routine.language() {
+                    "sql" => SQL_LANGUAGE,
+                    "plpgsql" => PLPGSQL_LANGUAGE,
+                    _ => INTERNAL_LANGUAGE,
+                }),
+            ),
+            (
+                "procost",
+                Datum::Float4(
+                    traits
+                        .cost
+                        .unwrap_or(if routine.aggregate().is_some() { 1.0 } else { 100.0 }),
+                ),
+            ),
+            (
+                "prorows",
+                Datum::Float4(traits.rows.unwrap_or(if routine.is_set { 1000.0 } else { 0.0 })),
+            ),
+            ("prosecdef", Datum::Bool(traits.is_definer)),
+            ("proleakproof", Datum::Bool(traits.is_leakproof)),
+            (
+                "proconfig",
+                if settings.is_empty() {
+                    Datum::Null
+                } else {
+                    Datum::array(oid::TEXT, settings)
+                },
+            ),
             (
                 "provariadic",
                 id(variadic.map_or(0, |arg| types::element_of(arg.ty.oid).unwrap_or(0))),
             ),
-            ("prokind", text("f")),
+            ("prokind", text(&routine.word()[..1])),
             ("proisstrict", Datum::Bool(routine.strict)),
             ("proretset", Datum::Bool(routine.is_set)),
             ("provolatile", text(routine.volatility.to_string())),
             ("proparallel", text(routine.parallel.to_string())),
             ("pronargs", Datum::Int2(types.len() as i16)),
             ("pronargdefaults", Datum::Int2(defaults as i16)),
-            ("prorettype", id(routine.returns.oid)),
+            ("prorettype", id(routine.declared_result().oid)),
             ("proargtypes", oid_vector(types.iter().copied())),
             ("proargdefaults", argument_defaults(context, routine)),
             (
                 "proallargtypes",
                 match has_modes {
-                    true => oids(routine.args.iter().map(|arg| arg.ty.oid)),
+                    true => oids(routine.args.iter().map(|arg| arg.declared().oid)),
                     false => Datum::Null,
                 },
             ),
@@ -215,21 +256,28 @@ fn users_functions(rows: &mut Builder, context: &SystemContext<'_>) {
             ),
             (
                 "prosrc",
-                text(match &routine.body {
-                    RoutineBody::Statements(body) => body,
-                    RoutineBody::Return(_) => "",
-                }),
+                text(routine.aggregate().map_or(routine.source(), |_| "aggregate_dummy")),
             ),
             (
                 "prosqlbody",
-                match &routine.body {
-                    RoutineBody::Statements(_) => Datum::Null,
-                    RoutineBody::Return(expression) => text(format!(
-                        "RETURN {}",
-                        stored::text_sql(context.catalog, context.session, expression)
-                    )),
-                },
+                maybe(super::signature::sql_body(context.catalog, context.session, routine)),
             ),
+        ]);
+    }
+}
+
+fn users_aggregates(rows: &mut Builder, context: &SystemContext<'_>) {
+    for (routine, aggregate) in own_routines(context).filter_map(|routine| Some((routine, routine.aggregate()?))) {
+        rows.row([
+            ("aggfnoid", id(routine.id)),
+            ("aggkind", text("n")),
+            ("aggtransfn", id(aggregate.step)),
+            ("aggfinalfn", id(aggregate.finish.unwrap_or(0))),
+            ("aggfinalextra", Datum::Bool(aggregate.has_extra)),
+            ("aggfinalmodify", text("r")),
+            ("aggmfinalmodify", text("r")),
+            ("aggtranstype", id(aggregate.state.oid)),
+            ("agginitval", maybe(aggregate.initial.as_ref())),
         ]);
     }
 }
@@ -329,12 +377,17 @@ fn pg_am(rows: &mut Builder, has_vectors: bool) {
 }
 
 fn pg_language(rows: &mut Builder) {
-    for (number, name) in [(INTERNAL_LANGUAGE, "internal"), (SQL_LANGUAGE, "sql")] {
+    for (number, name) in [
+        (INTERNAL_LANGUAGE, "internal"),
+        (SQL_LANGUAGE, "sql"),
+        (PLPGSQL_LANGUAGE, "plpgsql"),
+    ] {
         rows.row([
             ("oid", id(number)),
             ("lanname", text(name)),
             ("lanowner", id(BOOTSTRAP_ROLE)),
-            ("lanpltrusted", Datum::Bool(number == SQL_LANGUAGE)),
+            ("lanpltrusted", Datum::Bool(number != INTERNAL_LANGUAGE)),
+            ("lanispl", Datum::Bool(number == PLPGSQL_LANGUAGE)),
         ]);
     }
 }

@@ -21,7 +21,10 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
         "pg_attribute" => attributes::attributes(rows, context),
         "pg_attrdef" => attributes::defaults(rows, context),
         "pg_index" => constraints::indexes(rows, context),
-        "pg_constraint" => constraints::constraints(rows, context),
+        "pg_constraint" => {
+            constraints::constraints(rows, context);
+            super::triggers::constraints(rows, context);
+        }
         "pg_sequence" => sequences(rows, context),
         "pg_description" => descriptions(rows, context),
         "pg_tables" => tables(rows, context),
@@ -134,17 +137,28 @@ fn options(relation: &Relation) -> Datum {
         ViewCheck::Local => "check_option=local".to_owned(),
         ViewCheck::Cascaded => "check_option=cascaded".to_owned(),
     }));
+    for (name, value) in [
+        ("security_barrier", relation.row_security.barrier),
+        ("security_invoker", relation.row_security.invoker),
+    ] {
+        options.extend(value.map(|value| format!("{name}={value}")));
+    }
     match options.is_empty() {
         true => Datum::Null,
         false => Datum::array(crate::types::oid::TEXT, options.iter().map(text).collect()),
     }
 }
 
-/// Whether a table is at either end of a foreign key. PostgreSQL has triggers for that, and psql lists foreign keys only of
+/// Whether a table has triggers, or is at either end of a foreign key. PostgreSQL has triggers for that, and psql lists foreign keys only of
 /// tables that say so.
-fn has_foreign_keys(context: &SystemContext<'_>, relation: &Relation) -> bool {
+fn has_triggers(context: &SystemContext<'_>, relation: &Relation) -> bool {
     let mut kinds = relation.constraints.iter().map(|constraint| &constraint.kind);
-    context.catalog.referencing.contains_key(&relation.id)
+    context
+        .catalog
+        .relations
+        .get(&relation.id)
+        .is_some_and(|table| !context.catalog.triggers_of(table).is_empty())
+        || context.catalog.referencing.contains_key(&relation.id)
         || kinds.any(|kind| matches!(kind, ConstraintKind::Foreign { .. }))
 }
 
@@ -211,7 +225,9 @@ fn classes(rows: &mut Builder, context: &SystemContext<'_>) {
             ("relnatts", Datum::Int2(attributes::columns_of(relation).len() as i16)),
             ("relchecks", Datum::Int2(checks as i16)),
             ("relhasrules", Datum::Bool(relation.view.is_some())),
-            ("relhastriggers", Datum::Bool(has_foreign_keys(context, relation))),
+            ("relhastriggers", Datum::Bool(has_triggers(context, relation))),
+            ("relrowsecurity", Datum::Bool(relation.row_security.is_enabled)),
+            ("relforcerowsecurity", Datum::Bool(relation.row_security.is_forced)),
             ("relispopulated", Datum::Bool(!relation.is_unpopulated)),
             (
                 "relreplident",
@@ -330,6 +346,21 @@ pub(crate) fn comments<'a>(context: &'a SystemContext<'_>) -> Vec<(u32, &'static
                     .map(|comment| (index.id, "pg_class", 0, comment)),
             );
         }
+        let triggers = relation
+            .triggers
+            .own
+            .iter()
+            .map(|own| (own.id, "pg_trigger", &own.comment));
+        let policies = relation
+            .row_security
+            .policies
+            .iter()
+            .map(|own| (own.id, "pg_policy", &own.comment));
+        comments.extend(
+            triggers
+                .chain(policies)
+                .filter_map(|(id, class, comment)| Some((id, class, 0, comment.as_deref()?))),
+        );
         for constraint in &relation.constraints {
             comments.extend(
                 constraint
@@ -368,7 +399,8 @@ fn tables(rows: &mut Builder, context: &SystemContext<'_>) {
             ("tablename", text(&relation.name)),
             ("tableowner", role_name(context, relation.owner)),
             ("hasindexes", Datum::Bool(!relation.indexes.is_empty())),
-            ("hastriggers", Datum::Bool(has_foreign_keys(context, relation))),
+            ("rowsecurity", Datum::Bool(relation.row_security.is_enabled)),
+            ("hastriggers", Datum::Bool(has_triggers(context, relation))),
         ]);
     }
 }

@@ -27,6 +27,8 @@ const DATABASE: u32 = 1262;
 const ATTRDEF: u32 = 2604;
 const CONSTRAINT: u32 = 2606;
 const NAMESPACE: u32 = 2615;
+const TRIGGER: u32 = 2620;
+const POLICY: u32 = 3256;
 
 /// The referenced object is dropped only with CASCADE.
 const NORMAL: u8 = b'n';
@@ -48,6 +50,10 @@ pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
     let mut edges = Edges::default();
     for relation in user(context) {
         edges.relation(relation);
+        let triggers = relation.triggers.own.iter().map(|own| (TRIGGER, own.id, 0));
+        for part in triggers.chain(relation.row_security.policies.iter().map(|own| (POLICY, own.id, 0))) {
+            edges.add(part, (CLASS, relation.id, 0), AUTO);
+        }
         edges.constraints(context, relation);
         relation
             .indexes

@@ -34,6 +34,9 @@ pub struct Fields {
     pub object: ObjectNames,
     /// Where it happened, outermost last (`COPY t, line 3, column a: "x"`).
     pub context: Option<String>,
+    /// The statement of a function that the error is in, and the position there. It is not sent to other nodes.
+    #[serde(skip)]
+    pub internal: Option<(String, u32)>,
 }
 
 /// How bad a report is.
@@ -75,6 +78,7 @@ impl SqlError {
             position: None,
             object: ObjectNames::default(),
             context: None,
+            internal: None,
         }))
     }
 
@@ -111,6 +115,20 @@ impl SqlError {
     /// Moves the position by the characters that stand before the text it was counted in.
     pub fn shifted(mut self, characters: u32) -> Self {
         self.0.position = self.0.position.map(|position| position + characters);
+        self
+    }
+
+    /// Makes the position one in a statement that the client has not sent; `skipped` characters were put before that.
+    pub fn in_internal(mut self, query: &str, skipped: u32) -> Self {
+        if let Some(position) = self.0.position.take() {
+            self.0.internal = Some((query.to_owned(), position.saturating_sub(skipped).max(1)));
+        }
+        self
+    }
+
+    /// Replaces the position, if there is one.
+    pub fn with_position(mut self, change: impl FnOnce(u32) -> Option<u32>) -> Self {
+        self.0.position = self.0.position.and_then(change);
         self
     }
 
@@ -216,6 +234,21 @@ sqlstates! {
     SUCCESSFUL_COMPLETION "00000", WARNING "01000", PRIVILEGE_NOT_REVOKED "01006", PRIVILEGE_NOT_GRANTED "01007", NO_DATA "02000",
     CONNECTION_FAILURE "08006", PROTOCOL_VIOLATION "08P01", TRANSACTION_RESOLUTION_UNKNOWN "08007",
     FEATURE_NOT_SUPPORTED "0A000", INVALID_GRANT_OPERATION "0LP01",
+    TRIGGERED_ACTION_EXCEPTION "09000",
+    NO_ACTIVE_HANDLER "0Z002",
+    CASE_NOT_FOUND "20000",
+    EXCLUSION_VIOLATION "23P01",
+    TRIGGERED_DATA_CHANGE_VIOLATION "27000",
+    INVALID_TRANSACTION_TERMINATION "2D000",
+    FUNCTION_EXECUTED_NO_RETURN "2F005",
+    EXTERNAL_ROUTINE_INVOCATION_EXCEPTION "39000",
+    TRIGGER_PROTOCOL_VIOLATED "39P01",
+    ERROR_IN_ASSIGNMENT "22005",
+    STRING_DATA_LENGTH_MISMATCH "22026",
+    RAISE_EXCEPTION "P0001",
+    NO_DATA_FOUND "P0002",
+    TOO_MANY_ROWS "P0003",
+    ASSERT_FAILURE "P0004",
     CARDINALITY_VIOLATION "21000",
     DATA_EXCEPTION "22000", STRING_DATA_RIGHT_TRUNCATION "22001", NUMERIC_VALUE_OUT_OF_RANGE "22003",
     NULL_VALUE_NOT_ALLOWED "22004", INVALID_DATETIME_FORMAT "22007", DATETIME_FIELD_OVERFLOW "22008",

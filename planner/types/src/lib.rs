@@ -17,6 +17,7 @@ pub mod bytes;
 pub mod calendar;
 pub mod character;
 pub mod clauses;
+pub mod conditions;
 pub mod datetime;
 pub mod encoding;
 pub mod enumeration;

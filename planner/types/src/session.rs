@@ -194,6 +194,11 @@ pub trait SessionFacts: Send + Sync {
         Err(SqlError::unsupported(format_args!("function {function} here")))
     }
 
+    /// Calls a user's function where evaluation cannot be suspended: in a constraint, an index key or an aggregate.
+    fn call_routine(&self, _routine: u32, _types: crate::function::CallTypes<'_>, _args: &[Datum]) -> SqlResult<Datum> {
+        Err(SqlError::unsupported("a call of a user's function here"))
+    }
+
     /// Sleeps, unless the statement is cancelled meanwhile (`pg_sleep`).
     fn sleep(&self, duration: Duration) -> SqlResult<()> {
         std::thread::sleep(duration);

@@ -64,7 +64,11 @@ pub fn restore(data: &Path, mut meta: MetaState, layout: &Layout, state: State<'
         ..NodeConfig::default()
     })?;
     assert!(engine.shards()?.is_empty(), "the directory is new");
-    let versions = [consensus::Version::V16, consensus::Version::V15];
+    let versions = [
+        consensus::Version::V18,
+        consensus::Version::V16,
+        consensus::Version::V15,
+    ];
     if let Some(needed) = versions
         .into_iter()
         .find(|version| layout.row_format >= version.format())

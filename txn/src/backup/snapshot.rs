@@ -84,6 +84,7 @@ impl Snapshot {
             // Not the active version, which another node may have learnt first. Format 9 changed no rows.
             row_format: match inner.groups.version().format() {
                 ..=9 => 8,
+                12 => 11,
                 format => format.min(super::ROW_FORMAT),
             },
         };

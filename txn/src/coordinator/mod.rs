@@ -9,6 +9,7 @@ pub(crate) mod interrupt;
 pub(crate) mod laps;
 pub(crate) mod live;
 pub(crate) mod locking;
+pub(crate) mod nested;
 pub(crate) mod parallel;
 pub(crate) mod past;
 mod pin;

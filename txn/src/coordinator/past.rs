@@ -31,7 +31,7 @@ impl Transaction {
         if inner.options.isolation != Isolation::ReadCommitted && state.snapshot.is_some() {
             // All its statements read at the snapshot of the first.
             if state.past_ms.is_some() {
-                state.command += 1;
+                state.next_command();
                 state.planned = planned.clone();
             }
             return Ok(state.past_ms);
@@ -48,7 +48,7 @@ impl Transaction {
         }
         // Reads look whether garbage collection was faster.
         inner.hold_back_garbage(&state, at);
-        state.command += 1;
+        state.next_command();
         state.planned = planned.clone();
         state.snapshot = Some(at);
         state.snapshot_is_stale = false;

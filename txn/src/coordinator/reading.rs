@@ -25,7 +25,7 @@ pub(crate) async fn get(
 ) -> Result<Option<Row>, TxnError> {
     let (snapshot, overlay, planned, is_past) = {
         let mut state = inner.usable()?;
-        let overlay = state.buffer.row(state.command, table, key)?;
+        let overlay = state.buffer.row(state.read_command(), table, key)?;
         if overlay.as_ref().is_some_and(|overlay| overlay.hides_base) {
             return overlay.map_or(Ok(None), |overlay| overlay.over(None));
         }

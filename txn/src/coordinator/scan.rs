@@ -328,7 +328,11 @@ impl<T: Item> Scan<T> {
             };
             state.open_scans += 1;
             let is_past = at == At::Snapshot && state.past_ms.is_some();
-            (drawn.map_or(Drawn::Not(at), Drawn::At), state.command, is_past)
+            let command = match at {
+                At::Snapshot => state.read_command(),
+                At::Newest => state.command,
+            };
+            (drawn.map_or(Drawn::Not(at), Drawn::At), command, is_past)
         };
         let (parts, own) = (Vec::new(), VecDeque::new());
         let batch_count = BATCH_COUNT_MIN;

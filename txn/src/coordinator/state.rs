@@ -45,6 +45,10 @@ struct Savepoint {
 pub(crate) struct State {
     pub(crate) phase: Phase,
     pub(crate) command: CommandNumber,
+    /// The command that the running statement reads its snapshot at, once nested statements have moved `command` on.
+    pub(crate) pinned_command: Option<CommandNumber>,
+    /// The tables of the statements that wait for nested ones.
+    pub(crate) suspended: Vec<Arc<[(TableId, u64)]>>,
     pub(crate) buffer: Buffer,
     pub(crate) snapshot: Option<Timestamp>,
     /// Locks were granted since the snapshot was drawn; SERIALIZABLE draws another one before it reads.
@@ -87,6 +91,8 @@ impl State {
         State {
             phase: Phase::Active,
             command: 1,
+            pinned_command: None,
+            suspended: Vec::new(),
             buffer: Buffer::default(),
             snapshot: None,
             snapshot_is_stale: false,
@@ -108,6 +114,17 @@ impl State {
             clock: 0,
             rehearsal: None,
         }
+    }
+
+    /// The command whose earlier writes a read at the snapshot sees.
+    pub(crate) fn read_command(&self) -> CommandNumber {
+        self.pinned_command.unwrap_or(self.command)
+    }
+
+    /// Makes all writes so far visible.
+    pub(crate) fn next_command(&mut self) {
+        self.command += 1;
+        self.pinned_command = None;
     }
 
     /// The version of a table that the running statement was planned for.

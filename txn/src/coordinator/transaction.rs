@@ -159,7 +159,7 @@ impl Transaction {
         self.inner.interrupt.begin_statement();
         {
             let mut state = self.inner.usable()?;
-            state.command += 1;
+            state.next_command();
             state.writes_as_planned = false;
             let is_read_committed = self.inner.options.isolation == Isolation::ReadCommitted;
             if is_read_committed {
@@ -197,7 +197,7 @@ impl Transaction {
 
     /// Makes this statement's earlier writes visible to the rest of it (data-modifying CTEs, AFTER actions of foreign keys).
     pub fn next_command(&self) {
-        self.inner.state.lock().command += 1;
+        self.inner.state.lock().next_command();
     }
 
     /// Reads a row at the statement's snapshot with this transaction's own writes on top.
@@ -217,7 +217,7 @@ impl Transaction {
     /// What ended the transaction.
     pub fn own_columns(&self, table: TableId, key: &Key, columns: &[usize]) -> Result<Option<Row>, TxnError> {
         let state = self.inner.usable()?;
-        match state.buffer.row(state.command, table, key)? {
+        match state.buffer.row(state.read_command(), table, key)? {
             Some(overlay) => overlay.columns(columns),
             None => Ok(None),
         }

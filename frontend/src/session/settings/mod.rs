@@ -8,6 +8,7 @@
 //! The three states are shared maps, so that a transaction that sets nothing copies nothing.
 
 mod describe;
+mod function;
 mod roles;
 mod setting;
 pub mod special;
@@ -24,6 +25,7 @@ use planner::types::Style;
 use planner::{SqlError, SqlResult, SqlState};
 use txn::Isolation;
 
+pub use function::FunctionScope;
 pub use roles::Roles;
 pub use table::{Context, Position, SETTINGS, Setting};
 
@@ -104,6 +106,8 @@ pub struct Settings {
     marks: Vec<Saved>,
     /// The state before each operation that runs as an object's owner, innermost last.
     before_owner: Vec<Saved>,
+    /// Transactions that have ended.
+    end_count: u64,
     /// Where the values of `base` come from.
     sources: HashMap<Position, Source>,
 }
@@ -353,6 +357,7 @@ impl Settings {
     /// Ends a transaction block.
     pub fn end(&mut self, is_committed: bool) {
         let begun = self.begun.take();
+        self.end_count += 1;
         self.marks.clear();
         if is_committed {
             self.current = self.lasting.clone();
@@ -378,6 +383,11 @@ impl Settings {
         if let Some(saved) = self.marks.last() {
             (self.current, self.lasting) = (saved.current.clone(), saved.lasting.clone());
         }
+    }
+
+    /// The number of savepoints.
+    pub fn depth(&self) -> usize {
+        self.marks.len()
     }
 
     /// Forgets savepoints from a depth on.

@@ -28,7 +28,8 @@ pub struct Roles {
     /// `session_user`
     pub session: u32,
     chosen: Option<u32>,
-    owner: Option<u32>,
+    /// The owner of a function with SECURITY DEFINER, or of a view that is refreshed.
+    pub(super) owner: Option<u32>,
 }
 
 impl Roles {

@@ -60,6 +60,18 @@ pub struct Binder<'a> {
     pub(super) meanings: Option<Box<Meanings>>,
     /// Functions whose bodies are being put in place of their calls, against endless recursion.
     pub(super) inlining: Vec<u32>,
+    /// The variables of the PL/pgSQL function whose statement is bound.
+    pub(super) variables: Option<Arc<super::Variables>>,
+    /// What each parameter stands for then.
+    pub(super) used_variables: Vec<super::VariableUse>,
+    /// The columns that are read or written, for column privileges.
+    pub(super) column_uses: Vec<super::permission::ColumnUse>,
+    /// Tables whose policies are being bound, against endless recursion.
+    pub(super) securing: Vec<u32>,
+    /// Whether the statement is only looked at, so that neither privileges nor policies count.
+    pub(super) is_inspected: bool,
+    /// Whether the next call that is resolved is that of CALL.
+    pub(super) expects_procedure: bool,
 }
 
 /// What is known of a column id.
@@ -107,12 +119,24 @@ impl<'a> Binder<'a> {
             needs: Vec::new(),
             meanings: None,
             inlining: Vec::new(),
+            variables: None,
+            used_variables: Vec::new(),
+            column_uses: Vec::new(),
+            securing: Vec::new(),
+            is_inspected: false,
+            expects_procedure: false,
         }
     }
 
     /// Reads with the rights of a view's owner.
     pub fn for_owner_of(mut self, view: u32) -> Self {
         self.views.push(view);
+        self
+    }
+
+    /// Binds without privileges and policies, for a statement that will not run.
+    pub fn inspecting(mut self) -> Self {
+        self.is_inspected = true;
         self
     }
 

@@ -31,6 +31,9 @@ pub(super) enum Context {
     IndexExpression,
     IndexPredicate,
     GeneratedColumn,
+    Policy,
+    TriggerWhen,
+    CallArgument,
     Other,
 }
 
@@ -62,6 +65,9 @@ impl Context {
             Context::IndexExpression => "index expressions",
             Context::IndexPredicate => "index predicates",
             Context::GeneratedColumn => "column generation expressions",
+            Context::Policy => "policy expressions",
+            Context::TriggerWhen => "trigger WHEN conditions",
+            Context::CallArgument => "CALL arguments",
             Context::Other => "this clause",
         }
     }
@@ -113,6 +119,8 @@ impl Context {
                 | Context::IndexExpression
                 | Context::IndexPredicate
                 | Context::GeneratedColumn
+                | Context::TriggerWhen
+                | Context::CallArgument
         )
     }
 
@@ -123,6 +131,8 @@ impl Context {
             Context::ColumnDefault => "DEFAULT expression",
             Context::IndexExpression => "index expression",
             Context::IndexPredicate => "index predicate",
+            Context::TriggerWhen => "trigger WHEN condition",
+            Context::CallArgument => "CALL argument",
             _ => "column generation expression",
         }
     }

@@ -24,6 +24,9 @@ impl Binder<'_> {
                 ExprKind::Literal(Datum::Oid(domain)) => Some(domain),
                 _ => None,
             },
+            ExprKind::Call { function, .. } if function.is_routine() => {
+                self.catalog.routines.get(&function.oid)?.traits.result_domain
+            }
             ExprKind::Coalesce(args) | ExprKind::Extreme { args, .. } => self.common_domain(args.iter()),
             ExprKind::Case { branches, otherwise } => {
                 self.common_domain(branches.iter().map(|(_, result)| result).chain(otherwise.as_deref()))

@@ -7,7 +7,7 @@ use sqlparser::ast::{FunctionArg, FunctionArguments, Spanned, TableFactor};
 
 use crate::bound::shape::record_type;
 use crate::bound::{ExprKind, FunctionCall, Members, OutputColumn, Rel, Scan, visit};
-use crate::catalog::{Relation, RelationKind, acl};
+use crate::catalog::{PolicyCommand, Relation, RelationKind, acl};
 use crate::functions::FunctionKind;
 use crate::parse::forms;
 use crate::parse::marker::Marker;
@@ -241,6 +241,15 @@ impl Binder<'_> {
             self.add_lockable(&shown, LockTarget::Other("a WITH query"));
             return Ok(rel);
         }
+        if let [single] = parts.as_slice()
+            && let Some((rel, columns)) = self.transition_table(&single.value)?
+        {
+            let shown: Arc<str> = alias.map_or(&single.value, |alias| &alias.name.value).as_str().into();
+            let item = self.aliased_item(&columns, alias, &shown)?;
+            self.scope().items.push(item);
+            self.add_lockable(&shown, LockTarget::Other("a named tuplestore"));
+            return Ok(rel);
+        }
         let relation = self.relation_named(&parts, position)?;
         self.check_database_of(&parts, position)?;
         self.need(&relation, acl::SELECT);
@@ -285,6 +294,8 @@ impl Binder<'_> {
         };
         if let Some(found) = schema.and_then(|schema| self.catalog.schema_of(self.session, schema))
             && self.views.is_empty()
+            && self.securing.is_empty()
+            && !self.is_inspected
             && !self.catalog.may_look_into(self.session, found)
         {
             return Err(acl::denied("schema", &found.name).at(position));
@@ -350,7 +361,20 @@ impl Binder<'_> {
         self.add_lockable(shown, target);
         self.scope().items.push(item);
         let system = matches!(relation.kind, RelationKind::System | RelationKind::Sequence);
-        Ok(if system { Rel::SystemScan(scan) } else { Rel::Scan(scan) })
+        let rel = if system { Rel::SystemScan(scan) } else { Rel::Scan(scan) };
+        let Some(role) = self.policy_role(relation, self.reader())? else {
+            return Ok(rel);
+        };
+        let is_locked = self
+            .scope()
+            .locked
+            .iter()
+            .any(|name| name.as_deref().is_none_or(|name| name == &**shown));
+        self.visible_rows(
+            rel,
+            role,
+            &[PolicyCommand::Select, PolicyCommand::Update][..1 + usize::from(is_locked)],
+        )
     }
 
     /// A scan of a table with every live column, its row key and its oid; [`super::prune`] takes away what is not used.

@@ -206,6 +206,8 @@ impl Binder<'_> {
             let from_left = self.using_column(left_columns, name, "left", *position)?;
             let from_right = self.using_column(right_columns, name, "right", *position)?;
             self.mean_merged([&from_left, &from_right]);
+            self.note_read(&from_left);
+            self.note_read(&from_right);
             let equal = self.binary_operator("=", from_left.clone(), from_right.clone(), |_| *position)?;
             conditions.push(self.coerce_to_boolean(equal, "JOIN/USING")?);
             let value = self.merged_column(kind, from_left, from_right)?;

@@ -21,6 +21,14 @@ pub(super) struct Lock {
 }
 
 impl Lock {
+    /// The names after OF, or `None` if it locks all tables.
+    pub(super) fn names(&self) -> impl Iterator<Item = Option<String>> {
+        self.of
+            .iter()
+            .map(|(name, _)| Some(name.clone()))
+            .chain(self.of.is_empty().then_some(None))
+    }
+
     /// SKIP LOCKED
     pub(super) fn skips(&self) -> bool {
         self.wait == LockWait::SkipLocked

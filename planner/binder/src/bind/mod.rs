@@ -43,8 +43,10 @@ mod name;
 mod order;
 mod ordered_set;
 mod permission;
+mod policy;
 mod polymorphic;
 mod position;
+mod procedure;
 mod projection;
 mod prune;
 mod query;
@@ -62,7 +64,9 @@ mod statement;
 mod subst;
 mod target;
 mod traversal;
+mod trigger;
 mod typename;
+mod variables;
 mod view;
 mod window;
 mod writer;
@@ -73,9 +77,12 @@ pub use target::column_name;
 
 pub use binder::Binder;
 pub use meaning::{Renaming, ShownQuery, StoredQuery, written};
+pub use policy::{is_policy_filter, policy_condition};
 pub use resolve::{Clock, Definition, Site};
-pub(crate) use routine::give;
+pub use routine::give;
 pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};
+pub use trigger::TriggerCondition;
+pub use variables::{VariableUse, Variables};
 
 /// Built-in functions that a user's function of the same name hides. Neither PostgreSQL 15 nor the first release has them, so
 /// applications may have defined them in their own way.

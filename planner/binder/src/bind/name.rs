@@ -28,7 +28,7 @@ pub(super) struct Found {
 
 impl Binder<'_> {
     /// Binds `a`, `a.b`, `a.b.c` or `a.b.c.d`.
-    pub(super) fn bind_name(&mut self, parts: &[Ident]) -> SqlResult<Expr> {
+    pub(super) fn bind_column_name(&mut self, parts: &[Ident]) -> SqlResult<Expr> {
         let position = parts.first().and_then(|part| self.at(part.span));
         match parts {
             [column] => self.bind_unqualified(&column.value, position),
@@ -128,7 +128,7 @@ impl Binder<'_> {
     }
 
     fn column_of(&mut self, level: usize, item: usize, column: usize, position: Option<u32>) -> Expr {
-        self.need_columns(Found { level, item });
+        self.need_columns(Found { level, item }, Some(column));
         let mut expr = self.scopes[level].items[item].columns[column].expr.clone();
         expr.position = position;
         expr
@@ -249,7 +249,7 @@ impl Binder<'_> {
     }
 
     fn system_column(&mut self, found: Found, name: &str, position: Option<u32>) -> SqlResult<Option<Expr>> {
-        self.need_columns(found);
+        self.need_row(found);
         let item = &self.scopes[found.level].items[found.item];
         if item.relation.is_none() {
             return Ok(None);
@@ -273,7 +273,7 @@ impl Binder<'_> {
 
     /// A whole-row reference. A scalar function's row is its value.
     pub(super) fn whole_row(&mut self, found: Found, position: Option<u32>) -> SqlResult<Expr> {
-        self.need_columns(found);
+        self.need_columns(found, None);
         let item = &self.scopes[found.level].items[found.item];
         if item.is_scalar_function
             && let [column] = item.columns.as_slice()

@@ -51,6 +51,8 @@ pub enum Site<'a> {
     Query(Option<&'a Relation>),
     /// The expression after a function's RETURN.
     Return(&'a Routine),
+    /// WHEN of a trigger on this table.
+    When(&'a Relation),
 }
 
 /// What happens to `'now'`, `'today'`, `'tomorrow'` and `'yesterday'`.
@@ -108,7 +110,7 @@ impl Definition {
         Depth::of_definition(text).run(|| {
             let arguments = match site {
                 Site::Return(routine) => routine.input_types(),
-                Site::Row(..) | Site::Default(_) | Site::Query(_) => Vec::new(),
+                Site::Row(..) | Site::Default(_) | Site::Query(_) | Site::When(_) => Vec::new(),
             };
             let mut binder = Binder::new(catalog, session, &arguments);
             binder.meanings = Some(Box::default());
@@ -205,6 +207,11 @@ impl Binder<'_> {
                 self.views.extend(view.map(|view| view.id));
                 self.bind_subquery(&query)?;
                 return Ok(Tree::Query(query));
+            }
+            Site::When(table) => {
+                let expr = parse::parse_expression(text)?;
+                self.bind_trigger_condition(&Arc::new(table.clone()), &expr, Some((&text.into(), 0)))?;
+                return Ok(Tree::Expr(Box::new(expr)));
             }
             Site::Return(routine) => {
                 let (statement, query) = one_query(&format!("SELECT {text}"))?;

@@ -60,7 +60,7 @@ impl Binder<'_> {
     /// The default of an argument that a call leaves out.
     pub(in crate::bind) fn routine_default(&mut self, function: &Function, index: usize) -> SqlResult<Expr> {
         let routine = self.catalog.routines.get(&function.oid);
-        let argument = routine.and_then(|routine| routine.inputs().nth(index));
+        let argument = routine.and_then(|routine| routine.call_args().nth(index));
         let text = argument
             .and_then(|argument| argument.default.as_deref())
             .ok_or_else(|| {
@@ -228,7 +228,13 @@ impl Binder<'_> {
         {
             return Ok(None);
         }
-        let Some(routine) = self.catalog.routines.get(&function.oid).map(Arc::clone) else {
+        let Some(routine) = self
+            .catalog
+            .routines
+            .get(&function.oid)
+            .filter(|routine| routine.can_be_inlined())
+            .map(Arc::clone)
+        else {
             return Ok(None);
         };
         let statements = routine.statements()?;

@@ -44,6 +44,8 @@ pub(super) struct Scope {
     pub no_sets: Option<&'static str>,
     /// Tables scanned at this level that FOR UPDATE may name, and the relation their rows come from.
     pub lockable: Vec<Lockable>,
+    /// The names after OF of its locking clauses; `None` for a clause without any.
+    pub locked: Vec<Option<String>>,
 }
 
 /// A window of the WINDOW clause, bound when a function uses it.

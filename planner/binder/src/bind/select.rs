@@ -41,6 +41,7 @@ impl Binder<'_> {
     fn bind_select_clauses(&mut self, select: &sql::Select, tail: &Tail<'_>) -> SqlResult<Query> {
         self.reject_foreign_clauses(select)?;
         self.read_windows(&select.named_window)?;
+        self.scope().locked = tail.locks.iter().flat_map(super::lock::Lock::names).collect();
         let mut rel = self.bind_from(&select.from)?;
         let mut targets = self.bind_targets(&select.projection, Context::SelectTarget)?;
         if let Some(condition) = &select.selection {

@@ -25,6 +25,7 @@ pub enum StatementKind {
     Update,
     Delete,
     Merge,
+    Call,
 }
 
 /// A statement bound.
@@ -93,12 +94,46 @@ impl Binder<'_> {
     pub(super) fn bind_any(&mut self, ast: &sql::Statement) -> SqlResult<BoundStatement> {
         match ast {
             sql::Statement::Query(query) => self.bind_top(query),
+            sql::Statement::Call(call) => {
+                let mut query = self.bind_call(call)?;
+                self.done(&mut query, StatementKind::Call)
+            }
             other => {
                 let kind = kind_of(other)?;
                 let mut query = self.bind_modify_query(other)?;
                 self.done(&mut query, kind)
             }
         }
+    }
+
+    /// Binds a PL/pgSQL assignment to a part of a target, which is parsed as an UPDATE, as the query of the target's new value.
+    ///
+    /// # Errors
+    /// What binding reports.
+    pub fn bind_part_assignment(
+        &mut self,
+        statement: &Parsed,
+        target: &crate::parse::plpgsql::Target,
+    ) -> SqlResult<BoundStatement> {
+        self.source = Source::statement(statement.text.clone(), statement.offset);
+        let sql::Statement::Update(update) = tree_of(statement)? else {
+            unreachable!("compiled as an UPDATE")
+        };
+        let mut query = Depth::of_text(&statement.text).run(|| {
+            self.with_scope(|binder| {
+                let base = binder.target_value(target)?;
+                let value = binder.assign_to_variable(base, &update.assignments[0])?;
+                let column = binder.new_column("value", value.ty);
+                Ok(Query {
+                    columns: vec![column.clone()],
+                    rel: Rel::Project {
+                        input: Box::new(Rel::OneRow),
+                        columns: vec![(column, value)],
+                    },
+                })
+            })
+        })?;
+        self.done(&mut query, StatementKind::Select)
     }
 
     /// Binds a query that stands inside a statement.

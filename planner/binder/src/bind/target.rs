@@ -129,7 +129,7 @@ impl Binder<'_> {
         let columns: Vec<ItemColumn> = columns.collect();
         let level = self.level();
         for item in visible {
-            self.need_columns(super::name::Found { level, item });
+            self.need_columns(super::name::Found { level, item }, None);
         }
         self.expand(columns, level, position, targets);
         Ok(())
@@ -156,7 +156,7 @@ impl Binder<'_> {
         };
         match self.find_relation(schema, &table.value, position)? {
             Some(found) => {
-                self.need_columns(found);
+                self.need_columns(found, None);
                 let columns = self.scopes[found.level].items[found.item].columns.clone();
                 self.expand(columns, found.level, position, targets);
                 Ok(())

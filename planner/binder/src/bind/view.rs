@@ -43,7 +43,7 @@ impl Binder<'_> {
     }
 
     /// The query of a view, which sees neither the names around the view's use nor its positions.
-    fn view_query(&mut self, view: &Arc<Relation>) -> SqlResult<Query> {
+    pub(super) fn view_query(&mut self, view: &Arc<Relation>) -> SqlResult<Query> {
         if self.views.contains(&view.id) {
             return Err(SqlError::new(
                 SqlState::INVALID_OBJECT_DEFINITION,
@@ -72,6 +72,13 @@ impl Binder<'_> {
         self.arguments = arguments;
         self.scope_floor = floor;
         self.source = source;
-        query
+        let query = query?;
+        Ok(match view.row_security.barrier {
+            Some(true) => Query {
+                rel: super::policy::behind_barrier(query.rel),
+                ..query
+            },
+            _ => query,
+        })
     }
 }

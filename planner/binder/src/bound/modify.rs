@@ -2,6 +2,8 @@
 
 use crate::bound::{ColumnId, Expr, OutputColumn, Query, Rel, RelationRef};
 
+use crate::catalog::TriggerEvent;
+
 /// A data-modifying statement.
 #[derive(Clone, Debug)]
 pub struct Modify {
@@ -28,6 +30,35 @@ pub struct Modify {
 }
 
 impl Modify {
+    /// What it may do to rows, in the order of BEFORE STATEMENT triggers, and the columns that it assigns to.
+    pub fn events(&self) -> (Vec<TriggerEvent>, Vec<u16>) {
+        let (mut events, assignments): (_, Vec<&Assignment>) = match &self.kind {
+            ModifyKind::Insert { on_conflict, .. } => {
+                let update = on_conflict.iter().flat_map(|conflict| &conflict.update);
+                (
+                    vec![TriggerEvent::Insert],
+                    update.flat_map(|update| &update.assignments).collect(),
+                )
+            }
+            ModifyKind::Update { assignments, .. } => (Vec::new(), assignments.iter().collect()),
+            ModifyKind::Delete { .. } => (vec![TriggerEvent::Delete], Vec::new()),
+            ModifyKind::Merge { actions, .. } => {
+                let events = actions.iter().filter_map(|action| match action.kind {
+                    MergeActionKind::Insert { .. } => Some(TriggerEvent::Insert),
+                    MergeActionKind::Delete => Some(TriggerEvent::Delete),
+                    MergeActionKind::Update(_) | MergeActionKind::Nothing => None,
+                });
+                (
+                    events.collect(),
+                    actions.iter().flat_map(MergeAction::assignments).collect(),
+                )
+            }
+        };
+        events.extend(assignments.first().map(|_| TriggerEvent::Update));
+        events.sort_by_key(|event| (*event != TriggerEvent::Insert, *event == TriggerEvent::Delete));
+        (events, assignments.iter().map(|assignment| assignment.column).collect())
+    }
+
     /// RETURNING without what CHECK OPTION demands.
     pub fn returned(&self) -> &[(OutputColumn, Expr)] {
         &self.returning[..self.returning.len() - self.check_options.len()]

@@ -18,7 +18,9 @@ fn of_rel(rel: &Rel, found: &mut Vec<(u32, u64)>) {
         let members = scan.members.iter().flat_map(|members| &members.tables);
         found.extend(members.map(|member| (member.id, member.version)));
     }
-    if let Rel::Modify(modify) = rel {
+    if let Rel::Modify(modify) = rel
+        && modify.table.kind != crate::catalog::RelationKind::View
+    {
         found.push((modify.table.id, modify.table.version));
     }
     for_each_own_expr(rel, &mut |expr| of_expr(expr, found));

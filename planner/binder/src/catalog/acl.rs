@@ -29,6 +29,8 @@ pub const DELETE: Privileges = 1 << 3;
 pub const TRUNCATE: Privileges = 1 << 4;
 /// REFERENCES
 pub const REFERENCES: Privileges = 1 << 5;
+/// TRIGGER
+pub const TRIGGER: Privileges = 1 << 6;
 /// EXECUTE
 pub const EXECUTE: Privileges = 1 << 7;
 /// USAGE
@@ -337,9 +339,13 @@ impl Catalog {
         self.privileges(role, object).0 & wanted != 0
     }
 
-    /// Whether a role can select the rows of a table, directly or through a table that it is a partition of.
+    /// Whether a role can select all rows of a table, directly or through a table that it is a partition of.
     pub fn may_read(&self, role: u32, table: &Relation) -> bool {
-        let may_select = |table: &Relation| self.may(role, table.guarded(), SELECT);
+        if self.has_row_security(role, table) {
+            return false;
+        }
+        let may_select =
+            |table: &Relation| self.may(role, table.guarded(), SELECT) && !self.has_row_security(role, table);
         let may_select_id = |id: &u32| self.relations.get(id).is_some_and(|ancestor| may_select(ancestor));
         may_select(table) || (table.is_partition() && self.ancestors_of(table.id).iter().any(may_select_id))
     }

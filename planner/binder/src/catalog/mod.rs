@@ -19,11 +19,13 @@ mod monitoring_columns;
 pub mod relation;
 pub mod role;
 pub mod routine;
+pub mod security;
 mod shard_key;
 pub mod statistics;
 pub mod system;
 mod system_columns;
 pub mod system_key;
+pub mod trigger;
 pub mod user_type;
 mod vector;
 
@@ -38,7 +40,9 @@ pub use index_method::{IndexMethod, OperatorClass};
 pub use key_path::{KeyPath, KeyStep};
 pub use relation::*;
 pub use role::Role;
-pub use routine::{ArgMode, Routine, RoutineArg, RoutineBody};
+pub use routine::{Aggregate, ArgMode, Language, Routine, RoutineArg, RoutineBody, RoutineTraits};
+pub use security::{Policy, PolicyCommand, RowSecurity};
+pub use trigger::{AppliedTrigger, Trigger, TriggerEvent, TriggerMode, TriggerTiming, Triggers};
 pub use user_type::{CompiledCheck, Domain, DomainCheck, UserType, UserTypeKind};
 
 use txn_core::{Key, ShardSet, WriteMark};
@@ -336,6 +340,11 @@ impl Catalog {
             .iter()
             .filter_map(|schema| self.routine_names.get(&(*schema, name.to_string())));
         ids.flatten().filter_map(|id| self.routine_function(*id)).collect()
+    }
+
+    /// A built-in function or a user's.
+    pub fn any_function(&self, id: u32) -> Option<&'static Function> {
+        crate::functions::by_oid(id).or_else(|| self.routine_function(id))
     }
 
     /// A user's function as the binder resolves it.

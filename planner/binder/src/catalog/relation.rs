@@ -92,6 +92,12 @@ pub struct Relation {
     /// What ANALYZE found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub statistics: Option<Arc<TableStatistics>>,
+    /// Triggers.
+    #[serde(default, skip_serializing_if = "super::Triggers::is_default")]
+    pub triggers: super::Triggers,
+    /// Policies, and the security options of a view.
+    #[serde(default, skip_serializing_if = "super::RowSecurity::is_default")]
+    pub row_security: super::RowSecurity,
     /// Version for plan caches and apply checks; grows with every DDL on the relation.
     pub version: u64,
 }
@@ -132,6 +138,9 @@ pub struct Column {
     /// Whether documents may only have paths that are known (`SET (closed = true)`).
     #[serde(default)]
     pub closed: bool,
+    /// Privileges on this column alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub column_acl: Option<Acl>,
     /// What it has of its parents' columns.
     #[serde(default)]
     pub origin: Origin,
@@ -403,6 +412,7 @@ impl Column {
             missing: None,
             comment: None,
             closed: false,
+            column_acl: None,
             origin: Origin::default(),
         }
     }
@@ -431,18 +441,28 @@ impl Relation {
             lock_granularity: None,
             shard_key: Vec::new(),
             family: Family::default(),
+            triggers: Default::default(),
+            row_security: Default::default(),
             version: 0,
         }
     }
 
-    /// The texts of the expressions over its row: what columns are generated from, checks, and keys of indexes and partitions.
+    /// The texts of the expressions over its row: generated columns, checks, keys of indexes and partitions, and WHEN of triggers.
     pub fn row_texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let generated = self.columns.iter_mut().filter(|column| column.generated);
         let others = condition_and_key_texts(&mut self.constraints, &mut self.indexes, &mut self.family);
-        generated.filter_map(|column| column.default.as_mut()).chain(others)
+        let conditions = self
+            .triggers
+            .own
+            .iter_mut()
+            .filter_map(|trigger| trigger.condition.as_mut());
+        generated
+            .filter_map(|column| column.default.as_mut())
+            .chain(others)
+            .chain(conditions)
     }
 
-    /// As [`Self::row_texts_mut`], without generated columns.
+    /// As [`Self::row_texts_mut`], without generated columns and triggers.
     pub fn condition_and_key_texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         condition_and_key_texts(&mut self.constraints, &mut self.indexes, &mut self.family)
     }
@@ -460,7 +480,7 @@ impl Relation {
         for text in self.row_texts_mut() {
             is_changed |= change(text)?;
         }
-        if let Some(query) = &mut self.view {
+        for query in self.view.iter_mut().chain(self.row_security.texts_mut()) {
             is_changed |= change(query)?;
         }
         Ok(is_changed)

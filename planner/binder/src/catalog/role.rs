@@ -101,7 +101,7 @@ impl Role {
         self.id < FIRST_USER_OID && self.id != BOOTSTRAP_ROLE
     }
 
-    /// BYPASSRLS, which the bootstrap role starts with. There are no policies that would hold for other roles.
+    /// BYPASSRLS, which the bootstrap role starts with.
     pub fn bypasses_rls(&self) -> bool {
         self.bypass_rls.unwrap_or(self.id == BOOTSTRAP_ROLE)
     }

@@ -12,7 +12,7 @@ use crate::functions::{Body, Function, FunctionKind, Volatility};
 use crate::types::oid;
 use crate::{SqlResult, Type, parse};
 
-/// A function in LANGUAGE sql.
+/// A function, a procedure or an aggregate.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Routine {
     /// `pg_proc.oid`
@@ -43,6 +43,60 @@ pub struct Routine {
     /// COMMENT ON FUNCTION.
     #[serde(default)]
     pub comment: Option<String>,
+    /// Its language and its rarer options.
+    #[serde(default, skip_serializing_if = "RoutineTraits::is_default")]
+    pub traits: RoutineTraits,
+}
+
+/// How a routine differs from a plain function in SQL.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RoutineTraits {
+    /// LANGUAGE
+    pub language: Language,
+    /// CREATE PROCEDURE
+    pub is_procedure: bool,
+    /// SECURITY DEFINER
+    pub is_definer: bool,
+    /// LEAKPROOF
+    pub is_leakproof: bool,
+    /// COST
+    pub cost: Option<f32>,
+    /// ROWS
+    pub rows: Option<f32>,
+    /// SET
+    pub settings: super::SettingList,
+    /// The domain that the result is declared to be of.
+    pub result_domain: Option<u32>,
+}
+
+impl RoutineTraits {
+    fn is_default(&self) -> bool {
+        *self == RoutineTraits::default()
+    }
+}
+
+/// The language of a body.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the languages of their names")]
+pub enum Language {
+    #[default]
+    Sql,
+    Plpgsql,
+}
+
+/// CREATE AGGREGATE
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Aggregate {
+    /// SFUNC
+    pub step: u32,
+    /// STYPE
+    pub state: Type,
+    /// FINALFUNC
+    pub finish: Option<u32>,
+    /// FINALFUNC_EXTRA
+    pub has_extra: bool,
+    /// INITCOND
+    pub initial: Option<String>,
 }
 
 /// What a function runs.
@@ -52,6 +106,10 @@ pub enum RoutineBody {
     Statements(String),
     /// `RETURN expression`
     Return(String),
+    /// `BEGIN ATOMIC … END`: statements whose tables and functions have their schemas.
+    Atomic(Vec<String>),
+    /// No body, but the functions that compute an aggregate.
+    Aggregate(Aggregate),
 }
 
 /// An argument.
@@ -65,6 +123,16 @@ pub struct RoutineArg {
     pub mode: ArgMode,
     /// DEFAULT, as SQL text.
     pub default: Option<String>,
+    /// The domain that it is declared to be of; `ty` is the base type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of_domain: Option<u32>,
+}
+
+impl RoutineArg {
+    /// The type as it was declared.
+    pub fn declared(&self) -> Type {
+        self.of_domain.map_or(self.ty, Type::new)
+    }
 }
 
 /// Whether an argument is given, returned, or both.
@@ -113,6 +181,100 @@ impl Routine {
         self.inputs().map(|arg| arg.ty.oid).collect()
     }
 
+    /// The arguments that a call has. That of a procedure has a placeholder for each output.
+    pub fn call_args(&self) -> impl Iterator<Item = &RoutineArg> {
+        self.args
+            .iter()
+            .filter(|arg| arg.mode.is_input() || self.traits.is_procedure)
+    }
+
+    /// The result's type as it was declared.
+    pub fn declared_result(&self) -> Type {
+        self.traits.result_domain.map_or(self.returns, Type::new)
+    }
+
+    /// Its definition, if it is an aggregate.
+    pub fn aggregate(&self) -> Option<&Aggregate> {
+        match &self.body {
+            RoutineBody::Aggregate(aggregate) => Some(aggregate),
+            _ => None,
+        }
+    }
+
+    /// What it is, as messages name it.
+    pub fn word(&self) -> &'static str {
+        match self.aggregate() {
+            Some(_) => "aggregate",
+            None if self.traits.is_procedure => "procedure",
+            None => "function",
+        }
+    }
+
+    /// The name of its language.
+    pub fn language(&self) -> &'static str {
+        match self.traits.language {
+            _ if self.aggregate().is_some() => "internal",
+            Language::Sql => "sql",
+            Language::Plpgsql => "plpgsql",
+        }
+    }
+
+    /// Whether its body may take the place of a call.
+    pub fn can_be_inlined(&self) -> bool {
+        let traits = &self.traits;
+        let has_domains = traits.result_domain.is_some() || self.args.iter().any(|arg| arg.of_domain.is_some());
+        self.language() == "sql"
+            && !traits.is_procedure
+            && !traits.is_definer
+            && traits.settings.is_empty()
+            && !has_domains
+    }
+
+    /// What a polymorphic type stands for in a call with inputs of these types.
+    pub fn concrete(&self, ty: Type, inputs: &[Type]) -> Type {
+        let family = |ty: u32| match ty {
+            oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM => Some((oid::ANYELEMENT, false)),
+            oid::ANYARRAY => Some((oid::ANYELEMENT, true)),
+            oid::ANYCOMPATIBLE | oid::ANYCOMPATIBLENONARRAY => Some((oid::ANYCOMPATIBLE, false)),
+            oid::ANYCOMPATIBLEARRAY => Some((oid::ANYCOMPATIBLE, true)),
+            _ => None,
+        };
+        let Some((wanted, is_array)) = family(ty.oid) else {
+            return ty;
+        };
+        let element = self
+            .inputs()
+            .zip(inputs)
+            .find_map(|(arg, given)| match family(arg.ty.oid)? {
+                (own, _) if own != wanted => None,
+                (_, true) => crate::types::element_of(given.oid),
+                (_, false) => Some(given.oid),
+            });
+        let found = if is_array {
+            element.and_then(crate::types::array_of)
+        } else {
+            element
+        };
+        found.map_or(ty, Type::new)
+    }
+
+    /// The stored queries of a body that is written in SQL without quotes.
+    pub fn body_queries(&self) -> Vec<String> {
+        match &self.body {
+            RoutineBody::Return(expression) => vec![format!("SELECT {expression}")],
+            RoutineBody::Atomic(statements) => statements.clone(),
+            RoutineBody::Statements(_) | RoutineBody::Aggregate(_) => Vec::new(),
+        }
+    }
+
+    /// Its body in quotes; empty if it has none.
+    pub fn source(&self) -> &str {
+        match &self.body {
+            RoutineBody::Statements(text) => text,
+            _ => "",
+        }
+    }
+
     /// Columns of the result that the arguments name.
     pub fn columns(&self) -> Vec<(String, Type)> {
         let outputs = self.args.iter().filter(|arg| arg.mode.is_output());
@@ -126,7 +288,9 @@ impl Routine {
     /// The result's type as callers see it: a record knows its columns.
     pub fn result(&self) -> Type {
         match self.columns() {
-            columns if self.returns.oid == oid::RECORD && columns.len() > 1 => record_type(columns),
+            columns if self.returns.oid == oid::RECORD && (columns.len() > 1 || self.traits.is_procedure) => {
+                record_type(columns)
+            }
             _ => self.returns,
         }
     }
@@ -138,7 +302,7 @@ impl Routine {
     pub fn statements(&self) -> SqlResult<Vec<crate::parse::Parsed>> {
         match &self.body {
             RoutineBody::Statements(text) => parse::parse_input(text),
-            RoutineBody::Return(expression) => parse::parse(&format!("SELECT {expression}")),
+            _ => parse::parse(&self.body_queries().join(";\n")),
         }
     }
 
@@ -148,13 +312,18 @@ impl Routine {
     /// signature, some hundred bytes for each that the process has ever seen.
     pub fn function(&self, schema: &str) -> &'static Function {
         static KNOWN: LazyLock<Mutex<HashMap<String, &'static Function>>> = LazyLock::new(Mutex::default);
-        let args = self.input_types();
+        let args: Vec<u32> = self.call_args().map(|arg| arg.ty.oid).collect();
+        let kind = match self.is_set {
+            true => FunctionKind::Set,
+            false if self.aggregate().is_some() => FunctionKind::Aggregate,
+            false => FunctionKind::Scalar,
+        };
         let defaults = self.inputs().filter(|arg| arg.default.is_some()).count();
-        let names: Vec<&str> = self.inputs().map(|arg| arg.name.as_deref().unwrap_or("")).collect();
+        let names: Vec<&str> = self.call_args().map(|arg| arg.name.as_deref().unwrap_or("")).collect();
         let columns = self.columns();
         let key = format!(
-            "{} {schema:?} {:?} {args:?} {names:?} {defaults} {:?} {columns:?} {} {} {}",
-            self.id, self.name, self.returns, self.is_set, self.volatility, self.strict
+            "{} {schema:?} {:?} {args:?} {names:?} {defaults} {:?} {columns:?} {kind:?} {} {}",
+            self.id, self.name, self.returns, self.volatility, self.strict
         );
         let mut known = KNOWN.lock();
         if let Some(function) = known.get(&key) {
@@ -175,10 +344,7 @@ impl Routine {
                 let columns = columns.iter().map(|(name, ty)| (text(name), ty.oid));
                 columns.collect::<Vec<_>>().leak()
             },
-            kind: match self.is_set {
-                true => FunctionKind::Set,
-                false => FunctionKind::Scalar,
-            },
+            kind,
             strict: self.strict,
             volatility: match self.volatility {
                 'i' => Volatility::Immutable,

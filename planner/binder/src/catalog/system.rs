@@ -65,6 +65,8 @@ fn define(line: &str) -> Option<Relation> {
         lock_granularity: None,
         shard_key: Vec::new(),
         family: crate::catalog::Family::default(),
+        triggers: Default::default(),
+        row_security: Default::default(),
         version: 0,
     })
 }

@@ -118,6 +118,8 @@ usebypassrls:bool passwd:text valuntil:timestamptz useconfig:_text\n\
 pg_catalog.pg_group 12010 groname:name grosysid:oid grolist:_oid\n\
 pg_catalog.pg_user 12014 usename:name usesysid:oid usecreatedb:bool usesuper:bool userepl:bool \
 usebypassrls:bool passwd:text valuntil:timestamptz useconfig:_text\n\
+pg_catalog.pg_policies 12018 schemaname:name tablename:name policyname:name permissive:text roles:_name cmd:text \
+qual:text with_check:text\n\
 pg_catalog.pg_views 12028 schemaname:name viewname:name viewowner:name definition:text\n\
 pg_catalog.pg_tables 12033 schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool \
 hasrules:bool hastriggers:bool rowsecurity:bool\n\

@@ -57,6 +57,57 @@ fn written(session: &dyn SessionView, table: &Relation, bound: &OverRelation, is
     deparser.text(&bound.expr)
 }
 
+/// WHEN of a trigger on a table.
+pub fn trigger_condition(
+    catalog: &Catalog,
+    session: &dyn SessionView,
+    table: &Arc<Relation>,
+    text: &str,
+    is_pretty: bool,
+) -> String {
+    Depth::of_definition(text).run(|| {
+        let bind =
+            |tree| Binder::new(catalog, session, &[]).bind_trigger_condition(table, &tree, Some((&text.into(), 0)));
+        let bound = parse::parse_expression(text).and_then(bind).ok().filter(|bound| {
+            let mut has_row = false;
+            crate::bound::visit::for_each_expr(&bound.expr, &mut |part| has_row |= part.ty.oid == table.id);
+            !has_row && !forms::loses_meaning(&bound.expr)
+        });
+        let Some(bound) = bound else {
+            let written = stored::text_sql(catalog, session, text);
+            return if is_pretty { written } else { format!("({written})") };
+        };
+        let names = Names::default();
+        for (row, columns) in [("old", &bound.old), ("new", &bound.new)] {
+            for (at, id) in columns {
+                names.set_late(
+                    *id,
+                    format!(
+                        "{row}.{}",
+                        crate::types::quote_ident(&table.columns[usize::from(*at)].name)
+                    ),
+                );
+            }
+        }
+        let mut deparser = Deparser::new(&names, session);
+        deparser.pretty = is_pretty;
+        deparser.text(&bound.expr)
+    })
+}
+
+/// The condition in the stored query of a policy.
+pub fn policy(catalog: &Catalog, session: &dyn SessionView, table: &Relation, query: &str) -> String {
+    Depth::of_definition(query).run(|| {
+        let Ok((condition, _)) = crate::bind::policy_condition(query) else {
+            return query.to_owned();
+        };
+        match bound_to_show(catalog, session, table, &parse::print(&condition), Purpose::Check, None) {
+            Some(bound) => written(session, table, &bound, false),
+            None => format!("({})", stored::tree_sql(catalog, session, &condition)),
+        }
+    })
+}
+
 /// A condition of a domain over this type.
 pub fn over_value(catalog: &Catalog, session: &dyn SessionView, base: Type, text: &str, is_pretty: bool) -> String {
     Depth::of_definition(text).run(|| {

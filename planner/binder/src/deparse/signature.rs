@@ -21,7 +21,7 @@ pub fn type_name(session: &dyn SessionView, ty: Type) -> String {
 
 /// A function's name, with its schema unless the search path finds it without.
 pub fn name(catalog: &Catalog, session: &dyn SessionView, routine: &Routine) -> String {
-    let types = routine.input_types();
+    let types: Vec<u32> = routine.call_args().map(|arg| arg.ty.oid).collect();
     let mut visible = catalog.routines_named(session, None, &routine.name).into_iter();
     let first = visible.find(|function| function.args == types);
     match catalog.schemas.get(&routine.schema) {
@@ -34,7 +34,7 @@ pub fn name(catalog: &Catalog, session: &dyn SessionView, routine: &Routine) -> 
 
 /// `f(integer, text)`
 pub fn signature(catalog: &Catalog, session: &dyn SessionView, routine: &Routine) -> String {
-    let types = routine.inputs().map(|arg| type_name(session, arg.ty));
+    let types = routine.inputs().map(|arg| type_name(session, arg.declared()));
     let types: Vec<String> = types.collect();
     format!("{}({})", name(catalog, session, routine), types.join(","))
 }
@@ -60,7 +60,14 @@ impl<'a> Described<'a> {
             Described::BuiltIn(function) => built_in_arguments(function),
             Described::Routine(routine) => {
                 let args = routine.args.iter().filter(|arg| arg.mode != ArgMode::Table);
-                let args = args.map(|arg| argument(catalog, session, arg, with_defaults));
+                let args = args.map(|arg| {
+                    let mode = if routine.traits.is_procedure && arg.mode == ArgMode::In {
+                        "IN "
+                    } else {
+                        ""
+                    };
+                    format!("{mode}{}", argument(catalog, session, arg, with_defaults))
+                });
                 args.collect::<Vec<_>>().join(", ")
             }
         }
@@ -76,7 +83,7 @@ impl<'a> Described<'a> {
                 if !columns.is_empty() {
                     return format!("TABLE({})", columns.join(", "));
                 }
-                (routine.returns, routine.is_set)
+                (routine.declared_result(), routine.is_set)
             }
         };
         format!("{}{}", if is_set { "SETOF " } else { "" }, type_name(session, ty))
@@ -85,9 +92,15 @@ impl<'a> Described<'a> {
     /// `pg_get_functiondef`
     pub fn definition(&self, catalog: &Catalog, session: &dyn SessionView) -> String {
         let (arguments, result) = (self.arguments(catalog, session, true), self.result(catalog, session));
+        let is_procedure = matches!(self, Described::Routine(routine) if routine.traits.is_procedure);
+        let (word, returns) = if is_procedure {
+            ("PROCEDURE", String::new())
+        } else {
+            ("FUNCTION", format!(" RETURNS {result}\n"))
+        };
         let head = |schema: &str, name: &str, language: &str| {
             format!(
-                "CREATE OR REPLACE FUNCTION {}.{}({arguments})\n RETURNS {result}\n LANGUAGE {language}\n",
+                "CREATE OR REPLACE {word} {}.{}({arguments})\n{returns} LANGUAGE {language}\n",
                 quote_ident(schema),
                 quote_ident(name)
             )
@@ -105,37 +118,85 @@ impl<'a> Described<'a> {
                     .schemas
                     .get(&routine.schema)
                     .map_or("", |schema| schema.name.as_str());
-                let mut text = head(schema, &routine.name, "sql");
+                let mut text = head(schema, &routine.name, routine.language());
                 let options = [
                     (routine.volatility == 'i', " IMMUTABLE"),
                     (routine.volatility == 's', " STABLE"),
                     (routine.parallel == 's', " PARALLEL SAFE"),
                     (routine.parallel == 'r', " PARALLEL RESTRICTED"),
                     (routine.strict, " STRICT"),
+                    (routine.traits.is_definer, " SECURITY DEFINER"),
+                    (routine.traits.is_leakproof, " LEAKPROOF"),
                 ];
-                let options: String = options
+                let mut options: String = options
                     .iter()
                     .filter(|(is_set, _)| *is_set)
                     .map(|(_, text)| *text)
                     .collect();
+                options.extend(
+                    routine
+                        .traits
+                        .cost
+                        .filter(|cost| *cost != 100.0)
+                        .map(|cost| format!(" COST {cost}")),
+                );
+                options.extend(
+                    routine
+                        .traits
+                        .rows
+                        .filter(|rows| *rows != 1000.0)
+                        .map(|rows| format!(" ROWS {rows}")),
+                );
                 if !options.is_empty() {
                     let _ = writeln!(text, "{options}");
                 }
-                match &routine.body {
-                    RoutineBody::Statements(body) => {
-                        let mut tag = String::from("$function");
+                for (name, value) in &routine.traits.settings {
+                    let values = if name == "search_path" {
+                        crate::catalog::split_identifiers(value)
+                    } else {
+                        vec![value.clone()]
+                    };
+                    let values: Vec<String> = values
+                        .iter()
+                        .map(|value| format!("'{}'", value.replace('\'', "''")))
+                        .collect();
+                    let _ = writeln!(
+                        text,
+                        " SET {} TO {}",
+                        quote_ident(name),
+                        if values.is_empty() {
+                            "''".into()
+                        } else {
+                            values.join(", ")
+                        }
+                    );
+                }
+                let _ = match sql_body(catalog, session, routine) {
+                    Some(body) => writeln!(text, "{body}"),
+                    None => {
+                        let (mut tag, body) = (format!("${}", word.to_lowercase()), routine.source());
                         while body.contains(&tag) {
                             tag.push('x');
                         }
-                        let _ = writeln!(text, "AS {tag}${body}{tag}$");
+                        writeln!(text, "AS {tag}${body}{tag}$")
                     }
-                    RoutineBody::Return(expression) => {
-                        let _ = writeln!(text, "RETURN {}", stored::text_sql(catalog, session, expression));
-                    }
-                }
+                };
                 text
             }
         }
+    }
+}
+
+/// `RETURN …` or `BEGIN ATOMIC … END`, of a function that was written so.
+pub fn sql_body(catalog: &Catalog, session: &dyn SessionView, routine: &Routine) -> Option<String> {
+    let sql = |text: &str| stored::text_sql(catalog, session, text);
+    match &routine.body {
+        RoutineBody::Return(expression) => Some(format!("RETURN {}", sql(expression))),
+        RoutineBody::Atomic(statements) => {
+            let lines: Vec<String> = statements.iter().map(|text| format!(" {};\n", sql(text))).collect();
+            Some(format!("BEGIN ATOMIC\n{}END", lines.concat()))
+        }
+        RoutineBody::Statements(_) | RoutineBody::Aggregate(_) => None,
     }
 }
 
@@ -150,7 +211,7 @@ fn argument(catalog: &Catalog, session: &dyn SessionView, arg: &RoutineArg, with
     if let Some(name) = &arg.name {
         let _ = write!(text, "{} ", quote_ident(name));
     }
-    text.push_str(&type_name(session, arg.ty));
+    text.push_str(&type_name(session, arg.declared()));
     if let Some(default) = arg.default.as_ref().filter(|_| with_default) {
         let default = expression::default(catalog, session, default, arg.ty, false);
         let _ = write!(text, " DEFAULT {default}");
@@ -186,7 +247,13 @@ pub fn routine_oid(name: &str, args: Option<&[u32]>, session: &dyn SessionView) 
         _ => return Ok(None),
     };
     let mut found = catalog.routines_named(session, schema, function);
-    found.retain(|function| args.is_none_or(|args| function.args == args));
+    let declared = |function: &Function| {
+        catalog.routines[&function.oid]
+            .inputs()
+            .map(|arg| arg.declared().oid)
+            .collect::<Vec<_>>()
+    };
+    found.retain(|function| args.is_none_or(|args| function.args == args || declared(function) == args));
     if found.len() > 1 && args.is_none() {
         return Err(SqlError::new(
             SqlState::AMBIGUOUS_FUNCTION,

@@ -274,10 +274,7 @@ impl<'a> Compiler<'a> {
     /// A call of a user's function, or of one that waits: a subquery that runs it. Evaluation waits for it as for any other.
     fn routine(&mut self, function: &'static Function, args: &[Expr], result: Type) -> SqlResult<Node> {
         let Some(host) = self.host.as_mut() else {
-            return Err(
-                SqlError::unsupported(format!("a call of function {} here", function.name))
-                    .hint("Only functions whose body is one expression can be called here."),
-            );
+            return self.blocking_call(function, args, result);
         };
         let call = FunctionCall {
             function,
@@ -291,6 +288,25 @@ impl<'a> Compiler<'a> {
             index: plan.index,
             outer,
             kind: SubqueryUse::Scalar,
+        })))
+    }
+
+    /// A call of a user's function where evaluation cannot be suspended. The function's OID is passed as the last argument.
+    fn blocking_call(&mut self, function: &'static Function, args: &[Expr], result: Type) -> SqlResult<Node> {
+        let mut nodes = self.nodes(args)?.into_vec();
+        nodes.push(Node::Literal(Datum::Oid(function.oid)));
+        self.is_volatile |= function.volatility == Volatility::Volatile;
+        Ok(Node::Call(Box::new(Call {
+            function,
+            body: |context, args| match args {
+                [args @ .., Datum::Oid(routine)] => context.session.call_routine(*routine, context.types, args),
+                _ => unreachable!("the OID was added"),
+            },
+            strict: function.strict,
+            args: nodes.into(),
+            types: args.iter().map(|arg| arg.ty).collect(),
+            result,
+            memo: None,
         })))
     }
 

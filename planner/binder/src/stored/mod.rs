@@ -148,7 +148,9 @@ pub fn uses_column(
             return Ok(false);
         }
         for statement in parse::parse(text)? {
-            let bound = Binder::new(catalog, session, &[]).bind_statement(&statement)?;
+            let bound = Binder::new(catalog, session, &[])
+                .inspecting()
+                .bind_statement(&statement)?;
             if scans_column(&bound.query.rel, table, column) {
                 return Ok(true);
             }
@@ -249,6 +251,61 @@ pub(crate) fn qualify(catalog: &Catalog, session: &dyn SessionView, node: &mut i
         }
     });
     let _ = VisitMut::visit(node, &mut names);
+}
+
+/// A statement of BEGIN ATOMIC, with the schemas of the tables, types and users' functions that it names.
+pub fn qualified_statement(catalog: &Catalog, session: &dyn SessionView, statement: &ast::Statement) -> String {
+    struct WithNames(HashSet<String>);
+    impl Visitor for WithNames {
+        type Break = ();
+        fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+            self.0.extend(
+                query
+                    .with
+                    .iter()
+                    .flat_map(|with| &with.cte_tables)
+                    .map(|cte| cte.alias.name.value.clone()),
+            );
+            ControlFlow::Continue(())
+        }
+    }
+    let (mut statement, mut local) = (statement.clone(), WithNames(HashSet::new()));
+    let _ = Visit::visit(&statement, &mut local);
+    let add_schema = |name: &mut ObjectName, home_of: &dyn Fn(&str) -> Option<u32>| {
+        if let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice()
+            && let Some(home) = home_of(&ident.value).and_then(|id| catalog.schemas.get(&id))
+        {
+            name.0.insert(0, ast::ObjectNamePart::Identifier(written(&home.name)));
+        }
+    };
+    let of_function = |name: &str| {
+        let found = catalog.routines_named(session, None, name);
+        let mut homes = found.iter().map(|function| catalog.routines[&function.oid].schema);
+        homes
+            .next()
+            .filter(|first| homes.all(|home| home == *first) && crate::functions::by_name(name).is_empty())
+    };
+    let _ = VisitMut::visit(
+        &mut statement,
+        &mut EachName(|named: Named, name: &mut ObjectName| {
+            if let Named::Function = named {
+                add_schema(name, &of_function);
+            }
+        }),
+    );
+    let _ = ast::visit_relations_mut(&mut statement, |name| {
+        add_schema(name, &|name| {
+            Some(
+                catalog
+                    .relation(session, None, name)
+                    .filter(|_| !local.0.contains(name))?
+                    .schema,
+            )
+        });
+        ControlFlow::<()>::Continue(())
+    });
+    qualify(catalog, session, &mut statement);
+    parse::print(&statement)
 }
 
 /// Takes a table's name from its columns in an expression over its row: the table may get another name, and its children have

@@ -31,7 +31,15 @@ pub fn rewrite_relation(relation: &Relation, rewrite: Rewrite<'_>) -> SqlResult<
     for text in new.condition_and_key_texts_mut() {
         is_changed |= apply(text, Site::Row(relation, None), rewrite)?;
     }
-    if let Some(text) = &mut new.view {
+    for text in new
+        .triggers
+        .own
+        .iter_mut()
+        .filter_map(|trigger| trigger.condition.as_mut())
+    {
+        is_changed |= apply(text, Site::When(relation), rewrite)?;
+    }
+    for text in new.view.iter_mut().chain(new.row_security.texts_mut()) {
         is_changed |= apply(text, Site::Query(Some(relation)), rewrite)?;
     }
     Ok(is_changed.then_some(new))
@@ -58,6 +66,11 @@ pub fn rewrite_routine(routine: &Routine, rewrite: Rewrite<'_>) -> SqlResult<Opt
     for arg in &mut new.args {
         if let Some(text) = &mut arg.default {
             is_changed |= apply(text, Site::Default(arg.ty), rewrite)?;
+        }
+    }
+    if let RoutineBody::Atomic(statements) = &mut new.body {
+        for text in statements {
+            is_changed |= apply(text, Site::Query(None), rewrite)?;
         }
     }
     if let RoutineBody::Return(text) = &mut new.body {

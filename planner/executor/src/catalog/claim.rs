@@ -182,7 +182,11 @@ fn roles(object: &Object) -> Vec<u32> {
         }
     };
     let grantees = acls.iter().flat_map(|acl| &acl.0).map(|item| item.grantee);
-    let roles = grantees.chain([owner]);
+    let named = match object {
+        Object::Relation(table) => table.named_roles().collect(),
+        _ => Vec::new(),
+    };
+    let roles = grantees.chain([owner]).chain(named);
     roles.filter(|role| *role != PUBLIC_ROLE).collect()
 }
 

@@ -10,9 +10,10 @@ use txn::RowNumber;
 use super::Executor;
 use crate::bound::{ColumnId, Modify, ModifyKind, OutputColumn, Query, Rel};
 use crate::catalog::Relation;
+use crate::modify::fire::TriggerQueue;
 use crate::modify::foreign_key::ForeignKeyQueue;
 use crate::modify::load::Load;
-use crate::modify::writer::Writer;
+use crate::modify::writer::{StatementWrites, Writer};
 use crate::modify::{self, ModifyPlan, TableProgram};
 use crate::statement::StatementContext;
 use crate::{SqlResult, stored};
@@ -24,6 +25,8 @@ pub struct CopyIn {
     plan: ModifyPlan,
     /// Children whose parents have not come yet.
     orphans: ForeignKeyQueue,
+    /// The triggers that fire at the end.
+    triggers: TriggerQueue,
     load: Load,
 }
 
@@ -45,6 +48,7 @@ impl Executor {
             plan: ModifyPlan::new(self, context, &modify, &self.scope(context))?,
             modify,
             orphans: ForeignKeyQueue::default(),
+            triggers: TriggerQueue::default(),
             load: Load::default(),
         })
     }
@@ -64,10 +68,12 @@ impl Executor {
             let scope = self.scope(context);
             let writes = &scope.runtime().writes;
             writes.lock().orphans = Some(std::mem::take(&mut copy.orphans));
+            writes.lock().triggers = std::mem::take(&mut copy.triggers);
             copy.load.numbers = numbers.into_iter();
             let planned = (&copy.modify, &copy.plan);
             let count = modify::run::insert_given(self, context, planned, &scope, rows, &mut copy.load).await?;
             copy.orphans = writes.lock().orphans.take().unwrap_or_default();
+            copy.triggers = std::mem::take(&mut writes.lock().triggers);
             Ok(count)
         };
         insert.boxed()
@@ -83,7 +89,11 @@ impl Executor {
         copy: &'a mut CopyIn,
     ) -> BoxFuture<'a, SqlResult<()>> {
         let finish = async move {
-            let mut writer = Writer::new(self, context);
+            // A COPY without rows fires its statement triggers too.
+            self.shared().copy_in(context, copy, Vec::new(), Vec::new()).await?;
+            let writes = Arc::new(parking_lot::Mutex::new(StatementWrites::default()));
+            writes.lock().triggers = std::mem::take(&mut copy.triggers);
+            let mut writer = Writer::of_part(self, context, writes);
             writer.finish_load(&mut copy.load).await?;
             writer.queue_orphans(std::mem::take(&mut copy.orphans));
             writer.finish().await

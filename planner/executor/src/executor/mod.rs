@@ -51,16 +51,17 @@ pub struct Extensions {
     pub columnar: &'static dyn ColumnarEngine,
     /// The system relations.
     pub system: &'static dyn SystemRelations,
-    /// Runs a REFRESH MATERIALIZED VIEW in the body of a function.
-    pub refresh: RunDefinition,
+    /// Runs a definition statement in the body of a function.
+    pub define: RunDefinition,
 }
 
-/// Runs a definition statement, which is given with its tree.
+/// Runs a definition statement, which is given with its tree and the types of its parameters.
 pub type RunDefinition = for<'a> fn(
     &'a Arc<Executor>,
     &'a StatementContext,
     &'a crate::parse::Parsed,
     &'a crate::parse::ddl::Ddl,
+    &'a [crate::Type],
 ) -> futures::future::BoxFuture<'a, SqlResult<crate::statement::Execution>>;
 
 /// The executor of a node.
@@ -75,6 +76,7 @@ pub struct Executor {
     programs: Mutex<HashMap<u32, Arc<TableProgram>>>,
     oids: Counter,
     row_ids: Counter,
+    me: std::sync::Weak<Executor>,
 }
 
 impl Executor {
@@ -83,7 +85,8 @@ impl Executor {
     /// # Errors
     /// What reading or writing the registry reports.
     pub async fn open(node: Arc<Node>, extensions: Extensions) -> SqlResult<Arc<Executor>> {
-        let executor = Arc::new(Executor {
+        let executor = Arc::new_cyclic(|me| Executor {
+            me: me.clone(),
             sequences: Sequences::new(node.clone()),
             extensions,
             graphs: Default::default(),
@@ -113,6 +116,10 @@ impl Executor {
         crate::sequence::serve(&executor);
         crate::vector::serve(&executor);
         Ok(executor)
+    }
+
+    pub(crate) fn shared(&self) -> Arc<Executor> {
+        self.me.upgrade().expect("it is borrowed")
     }
 
     /// The catalog that was read last, however old it is.
@@ -205,7 +212,9 @@ impl Executor {
     /// The compiled programs of a table.
     pub fn program(&self, context: &StatementContext, table: u32) -> SqlResult<Arc<TableProgram>> {
         let relation = self.relation(context, table)?;
-        context.transaction.expect_table(table, relation.version);
+        if relation.kind != crate::catalog::RelationKind::View {
+            context.transaction.expect_table(table, relation.version);
+        }
         if let Some(program) = self.programs.lock().get(&table)
             && Arc::ptr_eq(&program.table, &relation)
         {

@@ -68,13 +68,15 @@ impl Executor {
                 };
                 let outcome = modify::run_plan(self, context, modify, plan, &scope).await?;
                 // Each time anew: the plan is older than this execution (C8).
-                if outcome.count > 0 {
+                if outcome.count > 0 && modify.table.kind != crate::catalog::RelationKind::View {
                     context.transaction.expect_table(modify.table.id, modify.table.version);
                 }
                 Ok(modified(statement, *verb, outcome))
             }
             DataPlan::ModifyWithin(verb, query) => {
-                context.transaction.write_as_planned();
+                if *verb != Verb::Call {
+                    context.transaction.write_as_planned();
+                }
                 let ids: Vec<ColumnId> = query.columns.iter().map(|column| column.id).collect();
                 let hook = self.hook(context);
                 let scope = QueryScope::new(context, hook.clone());

@@ -14,6 +14,7 @@ use super::run::Runner;
 use super::target::{self, LockedTarget};
 use super::writer::{Change, row_lock};
 use crate::bound::Assignment;
+use crate::eval::order::KeyValues;
 use crate::{SqlError, SqlResult, SqlState};
 
 /// A row before and after an UPDATE, and where they differ.
@@ -25,16 +26,34 @@ struct Rewrite {
     appended: Vec<Path>,
 }
 
+/// What became of an UPDATE of one row.
+pub(super) enum Applied {
+    /// It was written, and is this now.
+    Written(Row),
+    /// A trigger has skipped it.
+    Skipped,
+    /// Nothing was written, because the new row belongs to another partition.
+    Elsewhere { key: Key, old: Row, new: Row },
+}
+
+/// The columns in which two rows differ.
+pub(super) fn differing<'r>(old: &'r Row, new: &'r Row) -> impl Iterator<Item = u16> + 'r {
+    let exact = |value| KeyValues::exact(std::slice::from_ref(value));
+    (0..)
+        .zip(old.iter().zip(new))
+        .filter(move |(_, (old, new))| exact(*old) != exact(*new))
+        .map(|(at, _)| at)
+}
+
 impl Runner<'_> {
-    /// Writes the new values of a locked row. Gives the table and the row; `None` if it belongs to another partition, which
-    /// writes nothing.
+    /// Writes the new values of a locked row.
     pub(super) async fn apply(
         &mut self,
         locked: LockedTarget,
         derived: &[Derived<'_>],
         assignments: &[Assignment],
         values: Vec<Datum>,
-    ) -> SqlResult<Option<(u32, Row)>> {
+    ) -> SqlResult<Applied> {
         let LockedTarget {
             key,
             row: old,
@@ -63,14 +82,40 @@ impl Runner<'_> {
         let Rewrite {
             old,
             mut new,
-            paths,
+            mut paths,
             appended,
         } = rewrite;
         let program = self.program.clone();
+        let mut by_trigger = Vec::new();
+        if self.needs_whole_rows {
+            let assigned = new.clone();
+            let fired = Box::pin(
+                self.writer
+                    .before_change(&program.table, (&key, self.began), &old, Some(&mut new)),
+            )
+            .await?;
+            if fired.is_none() {
+                return Ok(Applied::Skipped);
+            }
+            by_trigger.extend(differing(&assigned, &new));
+        }
+        if !by_trigger.is_empty() {
+            if by_trigger
+                .iter()
+                .any(|at| program.primary_key.contains(at) || self.partition_columns.contains(at))
+            {
+                self.writer
+                    .lock(vec![row_lock(program.table.id, &key, RowPart::Row, Mode::Exclusive)])
+                    .await?;
+            }
+            let generated = program.generated.iter().map(|(at, _)| *at);
+            paths.extend(by_trigger.iter().copied().chain(generated).map(Path::column));
+            paths = derive::minimal(paths);
+        }
         program.generate(&mut new, &self.writer.eval_context())?;
-        let is_partition_key = |assignment: &Assignment| self.partition_columns.contains(&assignment.column);
-        if assignments.iter().any(is_partition_key) && !self.writer.belongs(&program, &new)? {
-            return Ok(None);
+        let mut changed = assignments.iter().map(|assignment| assignment.column).chain(by_trigger);
+        if changed.any(|at| self.partition_columns.contains(&at)) && !self.writer.belongs(&program, &new)? {
+            return Ok(Applied::Elsewhere { key, old, new });
         }
         program.check(&new, &self.writer.eval_context()).map_err(|error| {
             super::violation::with_assigned(error, assignments, &program.table, &new, &self.writer.eval_context())
@@ -84,7 +129,7 @@ impl Runner<'_> {
             new: new.clone(),
         };
         self.writer.update(&program, &key, change).await?;
-        Ok(Some((program.table.id, new)))
+        Ok(Applied::Written(new))
     }
 
     /// Extends a write to what it changes beyond the paths that the statement names.

@@ -20,13 +20,14 @@ use futures::future::BoxFuture;
 use storage::Datum;
 use storage::key::{KeyOrder, encode_columns};
 
+use super::fire::RowEvent;
 use super::foreign_key::Pending;
 use super::index::as_key;
 use super::writer::Writer;
 use crate::Executor;
-use crate::catalog::{Catalog, Constraint, ConstraintKind, Deferral, Relation};
+use crate::catalog::{Catalog, ConstraintKind, Deferral, Relation};
 use crate::eval::SessionView;
-use crate::session::ExecutionSession;
+
 use crate::statement::StatementContext;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -84,6 +85,8 @@ pub(super) enum Check {
         value: Bytes,
         values: Vec<Datum>,
     },
+    /// A constraint trigger is due.
+    Trigger(RowEvent),
 }
 
 impl Check {
@@ -91,6 +94,7 @@ impl Check {
     fn table(&self) -> u32 {
         match self {
             Check::Child { table, .. } | Check::Parent { table, .. } | Check::Unique { table, .. } => *table,
+            Check::Trigger(due) => due.triggers.table.id,
         }
     }
 }
@@ -134,13 +138,13 @@ impl Deferred {
             .extend(open.map(|waiting| (waiting.constraint, waiting.name.clone())));
     }
 
-    fn is_deferred(&self, constraint: &Constraint) -> bool {
-        let initially = match constraint.deferral {
+    fn is_deferred(&self, constraint: u32, deferral: Deferral) -> bool {
+        let initially = match deferral {
             Deferral::Never => return false,
             Deferral::Immediate => false,
             Deferral::Deferred => true,
         };
-        let named = self.modes.named.get(&constraint.id).copied();
+        let named = self.modes.named.get(&constraint).copied();
         named.or(self.modes.all).unwrap_or(initially)
     }
 
@@ -181,12 +185,19 @@ impl Deferred {
     }
 }
 
-/// 55006 for a table whose rows a check still waits for: DDL could take away what it needs.
+/// 55006 for a table that a check waits for, or that the statement around a function uses: DDL could take away what it needs.
 ///
 /// # Errors
 /// As said.
-pub fn check_unused(session: &dyn ExecutionSession, table: &Relation, verb: &str) -> SqlResult<()> {
-    match session.deferred() {
+pub fn check_unused(context: &StatementContext, table: &Relation, verb: &str) -> SqlResult<()> {
+    match context.session.deferred() {
+        _ if context.transaction.is_in_use(table.id) => Err(SqlError::new(
+            SqlState::OBJECT_IN_USE,
+            format!(
+                "cannot {verb} \"{}\" because it is being used by active queries in this session",
+                table.name
+            ),
+        )),
         Some(deferred) if deferred.lock().waits_for(table.id) => Err(SqlError::new(
             SqlState::OBJECT_IN_USE,
             format!("cannot {verb} \"{}\" because it has pending trigger events", table.name),
@@ -250,22 +261,26 @@ impl Executor {
     fn look_at_due<'a>(
         &'a self,
         context: &'a StatementContext,
-        is_due: impl Fn(u32) -> bool,
+        is_due: impl Fn(u32) -> bool + Send + Sync + 'a,
     ) -> BoxFuture<'a, SqlResult<()>> {
         let Some(deferred) = context.session.deferred() else {
             return ready(Ok(())).boxed();
         };
-        let due = deferred.lock().due(is_due);
+        let mut due = deferred.lock().due(&is_due);
         if due.is_empty() {
             return ready(Ok(())).boxed();
         }
         let look = async move {
-            context.transaction.next_command();
-            let mut writer = Writer::new(self, context);
-            for (_, constraint, check) in &due {
-                writer.look_at(*constraint, check).await?;
+            // Triggers may make more that is due.
+            while !due.is_empty() {
+                deferred.lock().looked_at(due.iter().map(|(at, ..)| *at));
+                context.transaction.next_command();
+                let mut writer = Writer::new(self, context);
+                for (_, constraint, check) in &due {
+                    writer.look_at(*constraint, check).await?;
+                }
+                due = deferred.lock().due(&is_due);
             }
-            deferred.lock().looked_at(due.iter().map(|(at, ..)| *at));
             Ok(())
         };
         look.boxed()
@@ -294,11 +309,20 @@ fn constraints_named(
         ],
         None => catalog.search_path(session),
     };
-    let mut found: Vec<&Constraint> = Vec::new();
+    let mut found: Vec<(u32, Deferral)> = Vec::new();
     for schema in schemas {
         let own = catalog.relations.values().filter(|relation| relation.schema == schema);
-        let all = own.flat_map(|relation| &relation.constraints);
-        found = all.filter(|constraint| constraint.name == name).collect();
+        for relation in own {
+            found.extend(
+                relation
+                    .constraints
+                    .iter()
+                    .filter(|own| own.name == name)
+                    .map(|own| (own.id, own.deferral)),
+            );
+            let triggers = relation.triggers.own.iter().filter(|own| own.name == name);
+            found.extend(triggers.filter_map(|own| Some((own.id, own.constraint?.0))));
+        }
         if !found.is_empty() {
             break;
         }
@@ -309,13 +333,13 @@ fn constraints_named(
             format!("constraint \"{name}\" does not exist"),
         ));
     }
-    if found.iter().any(|constraint| constraint.deferral == Deferral::Never) {
+    if found.iter().any(|(_, deferral)| *deferral == Deferral::Never) {
         return Err(SqlError::new(
             SqlState::WRONG_OBJECT_TYPE,
             format!("constraint \"{name}\" is not deferrable"),
         ));
     }
-    let mut ids: Vec<u32> = found.iter().map(|constraint| constraint.id).collect();
+    let mut ids: Vec<u32> = found.iter().map(|(id, _)| *id).collect();
     let mut next = 0;
     while let Some(parent) = ids.get(next).copied() {
         next += 1;
@@ -410,7 +434,7 @@ impl Writer<'_> {
                 let Some(constraint) = constraint else {
                     return Ok(Some(pending));
                 };
-                if !deferred.lock().is_deferred(constraint) {
+                if !deferred.lock().is_deferred(constraint.id, constraint.deferral) {
                     return Ok(Some(pending));
                 }
                 let check = Check::Unique {
@@ -422,10 +446,13 @@ impl Writer<'_> {
                 return Ok(None);
             }
         };
-        if !deferred.lock().is_deferred(constraint) {
+        if !deferred.lock().is_deferred(constraint.id, constraint.deferral) {
             return Ok(Some(pending));
         }
-        let (Check::Child { values, .. } | Check::Parent { old: values, .. } | Check::Unique { values, .. }) = &check;
+        let (Check::Child { values, .. } | Check::Parent { old: values, .. } | Check::Unique { values, .. }) = &check
+        else {
+            unreachable!("made above")
+        };
         let keys: Vec<_> = values.iter().zip(types).map(|(value, ty)| as_key(value, ty)).collect();
         let orders = vec![KeyOrder::default(); keys.len()];
         // A value too long for a key waits once for every row that has it.
@@ -435,6 +462,18 @@ impl Writer<'_> {
         }
         deferred.lock().wait(constraint.id, Bytes::from(name), check);
         Ok(None)
+    }
+
+    /// As [`Self::put_off`], for an AFTER trigger.
+    pub(super) fn put_off_trigger(&self, due: RowEvent) -> Option<RowEvent> {
+        let trigger = &due.triggers.triggers[due.at].definition;
+        match self.context.session.deferred().zip(trigger.constraint) {
+            Some((deferred, (deferral, _))) if deferred.lock().is_deferred(trigger.id, deferral) => {
+                deferred.lock().wait(trigger.id, Bytes::new(), Check::Trigger(due));
+                None
+            }
+            _ => Some(due),
+        }
     }
 
     /// Looks at something that waited. What became of its table or constraint since makes it void.
@@ -466,6 +505,19 @@ impl Writer<'_> {
                 self.check_parent(*child, constraint, old, new, (&parent, &table))
                     .await
                     .map(drop)
+            }
+            Check::Trigger(due) => {
+                let table = relation(&due.triggers.table.id);
+                match table.is_some_and(|table| {
+                    self.context
+                        .catalog
+                        .triggers_of(&table)
+                        .iter()
+                        .any(|applied| applied.trigger.id == constraint)
+                }) {
+                    true => due.fire(self.executor, &self.context, None).await,
+                    false => Ok(()),
+                }
             }
             Check::Unique { table, value, values } => {
                 if relation(table).is_none() {

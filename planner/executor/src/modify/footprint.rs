@@ -150,6 +150,9 @@ impl Runner<'_> {
                 read.extend(derive::reads_with(expr, target));
             }
         }
+        if self.needs_whole_rows && !assignments.is_empty() {
+            read.extend(self.program.table.live_columns().map(|(at, _)| Path::column(at)));
+        }
         self.drop_seen_additions(&mut derived, assignments, target, read);
         self.drop_seen_appends(&mut derived, read);
         read.append(&mut read_to_append);
@@ -259,6 +262,7 @@ impl Runner<'_> {
         let writes_paths = |derived: &Derived<'_>| derived.is_generated || !derived.paths.is_empty();
         match self.granularity() {
             _ if self.moves(derived) => Extent::Row,
+            _ if self.needs_whole_rows => Extent::Data,
             LockGranularity::Column => Extent::Paths,
             LockGranularity::Path if derived.iter().all(writes_paths) => Extent::Paths,
             LockGranularity::Path | LockGranularity::Row => Extent::Data,

@@ -83,6 +83,9 @@ impl ForeignKeyQueue {
         row: &Row,
         old: Option<&Row>,
     ) -> SqlResult<()> {
+        if program.table.triggers.skips_foreign_keys {
+            return Ok(());
+        }
         for (i, constraint) in program.table.constraints.iter().enumerate() {
             let Some(key) = foreign_key::Key::of(&constraint.kind) else {
                 continue;
@@ -168,7 +171,7 @@ impl ForeignKeyQueue {
         new: Option<(&Arc<Relation>, &Row)>,
     ) {
         let catalog = &context.catalog;
-        if catalog.referencing.is_empty() {
+        if catalog.referencing.is_empty() || from.triggers.skips_foreign_keys {
             return;
         }
         let mut named = vec![from.id];
@@ -228,10 +231,7 @@ fn is_partly_null_and_full(constraint: &Constraint, values: &[Datum]) -> bool {
 
 impl Writer<'_> {
     /// Looks at everything queued, and at what that queues in turn. A part of a statement leaves that to the end of the whole.
-    ///
-    /// # Errors
-    /// 23503, and what locks, cascades and their constraints raise.
-    pub async fn finish(&mut self) -> SqlResult<()> {
+    pub(super) async fn check_keys(&mut self) -> SqlResult<()> {
         if self.leaves_queue() {
             return Ok(());
         }

@@ -162,6 +162,7 @@ impl Writer<'_> {
         }
         self.learn_row(program, row)?;
         self.queue.inserted(&self.context, program, row)?;
+        self.after_row(&program.table, crate::catalog::TriggerEvent::Insert, None, Some(row))?;
         load.row_count += 1;
         Ok(load.rows.push_row(key, row, number)?)
     }

@@ -15,7 +15,7 @@
 
 use ahash::AHashMap;
 use futures::StreamExt;
-use storage::{Datum, Path, Row};
+use storage::{Datum, Path};
 use txn::{Key, Mode, RowPart};
 
 use super::derive::{self, Target};
@@ -110,7 +110,7 @@ impl<'a> Runner<'a> {
         let ModifyKind::Merge { on, actions, .. } = &self.modify.kind else {
             return Err(SqlError::new(SqlState::INTERNAL_ERROR, "no MERGE"));
         };
-        self.program = place.program.clone();
+        self.turn_to(place.program.clone())?;
         self.partition_columns = self.writer.partition_columns(&self.program)?;
         let parameters = self.context.parameters.clone();
         let target = Target::new(&place.old_columns, &parameters);
@@ -166,7 +166,7 @@ impl<'a> Runner<'a> {
     /// Turns to the table of a row.
     fn enter_merging(&mut self, table: u32, plan: &'a MergePlan, known: &mut Known<'a>) -> SqlResult<Merging<'a>> {
         if let Some(merging) = known.remove(&table) {
-            self.program = merging.place.program.clone();
+            self.turn_to(merging.place.program.clone())?;
             self.partition_columns.clone_from(&merging.partition_columns);
             return Ok(merging);
         }
@@ -267,21 +267,17 @@ impl<'a> Runner<'a> {
                 }
             }
             let action = &mut merging.actions[at];
-            if is_delete {
+            let is_done = if is_delete {
                 let program = self.program.clone();
-                self.writer.delete(&program, &locked.key, &locked.row).await?;
+                self.writer
+                    .delete(&program, (&locked.key, self.began), &locked.row)
+                    .await?
             } else {
                 let values = action.values.eval_all(&whole).await?;
-                let key = locked.key.clone();
-                let old = if action.moves { locked.row.clone() } else { Row::new() };
-                let written = self
-                    .apply(locked, &action.derived, action.assignments, values.clone())
-                    .await?;
-                if written.is_none() {
-                    self.move_to_partition(&key, old, action.assignments, values).await?;
-                }
-            }
-            self.outcome.count += 1;
+                let applied = self.apply(locked, &action.derived, action.assignments, values).await?;
+                self.place_changed(applied).await?.is_some()
+            };
+            self.outcome.count += u64::from(is_done);
             return Ok(true);
         }
     }
@@ -314,7 +310,9 @@ impl<'a> Runner<'a> {
         for (i, (at, _)) in defaults.iter().enumerate() {
             row[*at as usize] = action.defaults.eval(i, &[]).await?;
         }
-        let row = self.place_new(row)?;
+        let Some(row) = self.place_new(row).await? else {
+            return Ok(());
+        };
         let program = self.program.clone();
         self.writer.insert(&program, row, Arbiters::None).await?;
         self.outcome.count += 1;

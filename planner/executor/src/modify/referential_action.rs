@@ -11,7 +11,7 @@ use super::index;
 use super::program::{IndexProgram, TableProgram};
 use super::violation::{self, describe_values, name_table};
 use super::writer::{Change, Writer, row_lock};
-use crate::catalog::{Constraint, ConstraintKind, IndexSource, KeyPath, ReferentialAction, Relation};
+use crate::catalog::{Constraint, ConstraintKind, IndexSource, KeyPath, ReferentialAction, Relation, TriggerEvent};
 use crate::eval::SessionView;
 use crate::partition::Mapping;
 use crate::partition::routing::members;
@@ -139,16 +139,58 @@ impl Writer<'_> {
         let lock = if is_kept { Mode::Shared } else { Mode::Exclusive };
         let mut children = self.children_of(&program, search, lock).await?;
         let acts = !is_kept && !children.is_empty();
+        if !is_kept {
+            let deletes = action == ReferentialAction::Cascade && new.is_none();
+            self.armed.root = None;
+            self.armed.assigned = columns
+                .iter()
+                .map(|at| program.table.columns[usize::from(*at)].name.clone())
+                .collect();
+            self.begin_event(
+                &program.table,
+                if deletes {
+                    TriggerEvent::Delete
+                } else {
+                    TriggerEvent::Update
+                },
+            )
+            .await?;
+        }
         if acts {
             let set: Vec<usize> = match new.is_none() && !set_on_delete.is_empty() {
                 true => set_on_delete.clone(),
                 false => (0..columns.len()).collect(),
             };
-            for child in children {
+            let read_at = self.context.transaction.command();
+            for mut child in children {
+                // A trigger of an earlier child may have changed this one.
+                if self
+                    .context
+                    .transaction
+                    .wrote_after(read_at, child.program.table.id, &child.key)?
+                {
+                    let Some(mut row) = self
+                        .context
+                        .transaction
+                        .read_newest(child.program.table.id, &child.key)
+                        .await?
+                    else {
+                        continue;
+                    };
+                    child.stored_width = child.program.complete(&mut row);
+                    child.row = row;
+                }
                 self.check_seen(child.program.table.id, &child.key).await?;
                 match self.new_values(&program.table, search, action, new.as_deref(), &set)? {
                     Some(values) => self.follow(&program, child, (search, &set), values).await?,
-                    None => self.delete(&child.program, &child.key, &child.row).await?,
+                    None => {
+                        self.delete(
+                            &child.program,
+                            (&child.key, self.context.transaction.command()),
+                            &child.row,
+                        )
+                        .await?;
+                    }
                 }
             }
             self.context.transaction.next_command();
@@ -450,6 +492,13 @@ impl Writer<'_> {
                 storage::path::apply_all(&mut changed, &[PathOp { path, action }]).map_err(txn::TxnError::from)?;
             }
         }
+        let since = self.context.transaction.command();
+        let Some(has_fired) = self
+            .before_change(&program.table, (key, since), row, Some(&mut changed))
+            .await?
+        else {
+            return Ok(());
+        };
         if program.table.is_partition() && !self.belongs(program, &changed)? {
             if root.routing.is_none() {
                 return Err(violation::partition(&program.table, &changed, &self.eval_context()));
@@ -461,7 +510,16 @@ impl Writer<'_> {
         program.generate(&mut changed, &context)?;
         program.check(&changed, &context)?;
         let generated = program.generated.iter().map(|(at, _)| *at);
-        let paths = super::derive::minimal(columns.iter().copied().chain(generated).map(Path::column).collect());
+        let by_trigger = super::apply::differing(row, &changed).filter(|_| has_fired);
+        let paths = super::derive::minimal(
+            columns
+                .iter()
+                .copied()
+                .chain(generated)
+                .chain(by_trigger)
+                .map(Path::column)
+                .collect(),
+        );
         let change = Change {
             paths: &paths,
             appended: &[],

@@ -7,6 +7,7 @@ use txn::{Key, RowWrite};
 
 use super::program::TableProgram;
 use super::writer::{Arbiters, ELSEWHERE, Inserted, Writer};
+use crate::catalog::TriggerEvent;
 use crate::partition::Mapping;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -73,7 +74,7 @@ impl Writer<'_> {
     }
 
     /// Moves a row, locked as a whole, to the partition of `root` that its new state belongs to. `new` is of the shape of
-    /// the table it leaves.
+    /// the table it leaves. `None` if a trigger skips the deletion, or the insertion after it.
     ///
     /// # Errors
     /// 23514 if there is none, and what inserting it there raises.
@@ -84,23 +85,61 @@ impl Writer<'_> {
         key: &Key,
         old: &Row,
         new: &Row,
-    ) -> SqlResult<(Arc<TableProgram>, Row)> {
+    ) -> SqlResult<Option<(Arc<TableProgram>, Row)>> {
         let row = Mapping::between(&root.table, &program.table).to_parent(new);
         if root.table.is_partition() && !self.belongs(root, &row)? {
             return Err(super::violation::partition(&root.table, &row, &self.eval_context()));
         }
         let (target, mut row) = self.route(root, row)?;
-        target.generate(&mut row, &self.eval_context())?;
-        target.check(&row, &self.eval_context())?;
+        let since = self.context.transaction.command();
+        if self
+            .before_change(&program.table, (key, since), old, None)
+            .await?
+            .is_none()
+        {
+            return Ok(None);
+        }
+        let is_inserted = self.before_insert(&target, &mut row, true).await?;
+        if is_inserted {
+            target.generate(&mut row, &self.eval_context())?;
+            target.check(&row, &self.eval_context())?;
+        }
+        self.armed.is_moving = true;
         // Who waits for the row learns that it went to another table.
         self.delete_row(program, key, old, RowWrite::Move(ELSEWHERE)).await?;
-        match self.insert(&target, row.clone(), Arbiters::None).await? {
-            Inserted::Written(_) => {}
-            Inserted::Conflict { .. } => {
+        let inserted = match is_inserted {
+            true => Some(self.insert(&target, row.clone(), Arbiters::None).await?),
+            false => None,
+        };
+        self.armed.is_moving = false;
+        match inserted {
+            Some(Inserted::Written(_)) => {}
+            Some(Inserted::Conflict { .. }) => {
                 return Err(SqlError::new(SqlState::INTERNAL_ERROR, "nobody arbitrates a moved row"));
+            }
+            None => {
+                self.queue.deleted(&self.context, program, key, old);
+                return Ok(None);
             }
         }
         self.queue.moved(&self.context, (program, old), (&target, &row));
-        Ok((target, row))
+        Ok(Some((target, row)))
+    }
+
+    /// Fires the BEFORE triggers of a new row; `false` if one skips it. One that was routed has to stay in its partition.
+    pub(super) async fn before_insert(
+        &self,
+        program: &TableProgram,
+        row: &mut Row,
+        is_routed: bool,
+    ) -> SqlResult<bool> {
+        let fired = self
+            .before_row(&program.table, TriggerEvent::Insert, None, Some(row))
+            .await?;
+        if fired == Some(true) && is_routed && !self.belongs(program, row)? {
+            let message = "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        Ok(fired.is_some())
     }
 }

@@ -9,6 +9,7 @@ use storage::path::Parts;
 use storage::{Datum, Path, Row};
 use txn::{Isolation, Key, Mode, RowPart};
 
+use super::apply::Applied;
 use super::derive::{self, Target};
 use super::footprint::{self, Derived, Extent};
 use super::load::Load;
@@ -20,7 +21,7 @@ use super::upsert::Standing;
 use super::violation;
 use super::writer::{Arbiters, Inserted, StatementWrites, Writer};
 use crate::Executor;
-use crate::bound::{Assignment, ColumnId, Modify, ModifyKind};
+use crate::bound::{ColumnId, Modify, ModifyKind};
 use crate::catalog::Relation;
 use crate::partition::Mapping;
 use crate::relational::batch::BATCH_ROWS;
@@ -66,7 +67,11 @@ pub async fn run_plan(
     scope: &QueryScope,
 ) -> SqlResult<Outcome> {
     let mut runner = Runner::new(executor, context, (modify, plan), scope);
+    runner.begin_events().await?;
     match &plan.kind {
+        KindPlan::Change { source, extra, .. } if modify.table.view.is_some() => {
+            Box::pin(runner.change_view(source, extra)).await?
+        }
         KindPlan::Insert {
             source,
             defaults,
@@ -116,7 +121,16 @@ pub(crate) async fn insert_given(
     };
     let mut runner = Runner::new(executor, context, (modify, plan), scope);
     let mut insert = runner.begin_insert(source, defaults, places).await?;
-    runner.load_rows(rows, &mut insert, load).await?;
+    runner.begin_events().await?;
+    if runner.writer.may_insert_together(&modify.table)? {
+        runner.load_rows(rows, &mut insert, load).await?;
+    } else {
+        for values in rows {
+            load.failed = Some(load.next_number());
+            runner.insert_row(values, &mut insert).await?;
+        }
+        load.failed = None;
+    }
     runner.writer.finish().await?;
     Ok(runner.outcome.count)
 }
@@ -144,6 +158,10 @@ pub(super) struct Runner<'a> {
     pub(super) row_columns: Arc<[(u16, ColumnId)]>,
     /// Columns of it that decide whether it may hold a row.
     pub(super) partition_columns: Vec<u16>,
+    /// Whether an UPDATE of it has triggers that are given its rows.
+    pub(super) needs_whole_rows: bool,
+    /// The command that the statement began in.
+    pub(super) began: txn::CommandId,
     pub(super) writer: Writer<'a>,
     pub(super) outcome: Outcome,
 }
@@ -171,12 +189,46 @@ impl<'a> Runner<'a> {
             program: plan.program.clone(),
             row_columns: modify.row_columns.as_slice().into(),
             partition_columns: Vec::new(),
+            needs_whole_rows: false,
+            began: context.transaction.command(),
             writer: Writer::of_part(executor, context, scope.runtime().writes.clone()),
             outcome: Outcome {
                 count: 0,
                 returning: Vec::new(),
             },
         }
+    }
+
+    /// Tells the writer what the statement does, which fires BEFORE STATEMENT triggers.
+    async fn begin_events(&mut self) -> SqlResult<()> {
+        let table = &self.modify.table;
+        if table.triggers.own.is_empty()
+            && !table.is_partition()
+            && self.context.catalog.children_of(table.id).is_empty()
+        {
+            return Ok(());
+        }
+        let (events, assigned) = self.modify.events();
+        // A generated column counts as assigned if what it is computed from is.
+        let generated = self
+            .plan
+            .program
+            .generated
+            .iter()
+            .filter(|(_, program)| program.reads.iter().any(|path| assigned.contains(&path.column)));
+        let columns = assigned.iter().chain(generated.map(|(at, _)| at));
+        self.writer.armed.assigned = columns.map(|at| table.columns[usize::from(*at)].name.clone()).collect();
+        for event in events {
+            Box::pin(self.writer.begin_event(table, event)).await?;
+        }
+        Ok(())
+    }
+
+    /// Turns to the rows of a table that an UPDATE may change.
+    pub(super) fn turn_to(&mut self, program: Arc<TableProgram>) -> SqlResult<()> {
+        self.needs_whole_rows = self.writer.needs_whole_rows(&program.table)?;
+        self.program = program;
+        Ok(())
     }
 
     fn returning(&self, compiled: Option<&CompiledExprs>) -> Option<RowEvaluator> {
@@ -302,7 +354,10 @@ impl<'a> Runner<'a> {
     ) -> SqlResult<()> {
         let is_plain =
             matches!(&self.modify.kind, ModifyKind::Insert { on_conflict: None, .. }) && insert.returning.is_none();
-        if !is_plain || (rows.len() < TOGETHER_ROWS_MIN && !load.is_sorting()) {
+        if !is_plain
+            || (rows.len() < TOGETHER_ROWS_MIN && !load.is_sorting())
+            || !self.writer.may_insert_together(&self.modify.table)?
+        {
             for values in rows {
                 self.insert_row(values, insert).await?;
             }
@@ -316,7 +371,7 @@ impl<'a> Runner<'a> {
         for values in rows {
             let number = load.next_number();
             match self.new_row(values, insert).await {
-                Ok(row) => new.push((number, self.program.clone(), row)),
+                Ok(row) => new.extend(row.map(|row| (number, self.program.clone(), row))),
                 Err(error) => {
                     failure = Some((number, error));
                     break;
@@ -330,10 +385,10 @@ impl<'a> Runner<'a> {
         failure.map_or(Ok(()), |(_, error)| Err(error))
     }
 
-    /// A new row, complete, as its table has it.
-    async fn new_row(&mut self, values: Vec<Datum>, insert: &mut Inserting<'_>) -> SqlResult<Row> {
+    /// A new row, complete, as its table has it; `None` if a trigger skips it.
+    async fn new_row(&mut self, values: Vec<Datum>, insert: &mut Inserting<'_>) -> SqlResult<Option<Row>> {
         let ModifyKind::Insert { targets, defaults, .. } = &self.modify.kind else {
-            return Ok(values);
+            return Ok(Some(values));
         };
         let (mut row, width) = (values, self.plan.program.table.columns.len());
         if row.len() != width || !targets.iter().map(|at| usize::from(*at)).eq(0..width) {
@@ -345,15 +400,22 @@ impl<'a> Runner<'a> {
         for (i, (at, _)) in defaults.iter().enumerate() {
             row[*at as usize] = insert.defaults.eval(i, &[]).await?;
         }
-        self.place_new(row)
+        self.place_new(row).await
     }
 
     async fn insert_row(&mut self, values: Vec<Datum>, insert: &mut Inserting<'_>) -> SqlResult<()> {
         let ModifyKind::Insert { on_conflict, .. } = &self.modify.kind else {
             return Ok(());
         };
-        let row = self.new_row(values, insert).await?;
+        let Some(row) = self.new_row(values, insert).await? else {
+            return Ok(());
+        };
         let program = self.program.clone();
+        if program.table.view.is_some() {
+            return self
+                .finish_row(&mut insert.returning, row, &[Datum::Oid(0)], program.table.id)
+                .await;
+        }
         if insert.returning.is_none() && on_conflict.is_none() {
             self.writer.insert(&program, row, Arbiters::None).await?;
             self.outcome.count += 1;
@@ -410,7 +472,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Turns to the table that a new row of the named table goes to, and completes the row as that table has it.
-    pub(super) fn place_new(&mut self, mut row: Row) -> SqlResult<Row> {
+    pub(super) async fn place_new(&mut self, mut row: Row) -> SqlResult<Option<Row>> {
         let root = &self.plan.program;
         self.program = root.clone();
         if root.routing.is_some() {
@@ -419,6 +481,16 @@ impl<'a> Runner<'a> {
             }
             (self.program, row) = self.writer.route(root, row)?;
         }
+        let has_triggers = !self.program.table.triggers.own.is_empty() || self.program.table.is_partition();
+        if has_triggers
+            && !Box::pin(
+                self.writer
+                    .before_insert(&self.program, &mut row, root.routing.is_some()),
+            )
+            .await?
+        {
+            return Ok(None);
+        }
         self.program.generate(&mut row, &self.writer.eval_context())?;
         let (table, context) = (&self.program.table, self.writer.eval_context());
         let checked = self.program.check(&row, &context);
@@ -426,7 +498,7 @@ impl<'a> Runner<'a> {
         if root.routing.is_none() && root.table.is_partition() && !self.writer.belongs(root, &row)? {
             return Err(violation::partition(&root.table, &row, &self.writer.eval_context()));
         }
-        Ok(row)
+        Ok(Some(row))
     }
 
     /// What is compiled for the table of the row at hand.
@@ -549,7 +621,7 @@ impl<'a> Runner<'a> {
         known: &mut AHashMap<u32, Changing<'a>>,
     ) -> SqlResult<Changing<'a>> {
         if let Some(change) = known.remove(&table) {
-            self.program = change.place.program.clone();
+            self.turn_to(change.place.program.clone())?;
             self.row_columns = change.place.row_columns.clone();
             self.partition_columns.clone_from(&change.partition_columns);
             return Ok(change);
@@ -569,7 +641,7 @@ impl<'a> Runner<'a> {
                 place.get_or_init(|| compiled)
             }
         };
-        self.program = place.program.clone();
+        self.turn_to(place.program.clone())?;
         self.row_columns = place.row_columns.clone();
         self.partition_columns = self.writer.partition_columns(&self.program)?;
         let (ModifyKind::Update { recheck, .. } | ModifyKind::Delete { recheck, .. }) = &self.modify.kind else {
@@ -594,7 +666,6 @@ impl<'a> Runner<'a> {
                 false => parts::of_update(&self.program, &derived, &read),
             },
             locked: None,
-            moves,
             partition_columns: self.partition_columns.clone(),
             derived,
             read,
@@ -684,23 +755,28 @@ impl<'a> Runner<'a> {
         }
         if is_delete {
             let program = self.program.clone();
-            self.writer.delete(&program, &locked.key, &locked.row).await?;
+            if !self
+                .writer
+                .delete(&program, (&locked.key, self.began), &locked.row)
+                .await?
+            {
+                return Ok(());
+            }
             return self.finish_row(&mut change.returning, locked.row, others, table).await;
         }
         let values = change.values.eval_all(&whole).await?;
-        let old = change.moves.then(|| locked.row.clone());
-        let assignments = &change.place.assignments;
         let key = locked.key.clone();
-        let applied = self.apply(locked, &change.derived, assignments, values.clone()).await;
-        let (table, new) = match applied {
-            Ok(Some(written)) => written,
-            Ok(None) => {
-                self.move_to_partition(&key, old.unwrap_or_default(), assignments, values)
-                    .await?
-            }
+        let written = match self
+            .apply(locked, &change.derived, &change.place.assignments, values)
+            .await
+        {
+            Ok(applied) => self.place_changed(applied).await?,
             Err(error) => return Err(self.violation_of_whole(&key, others, change, error).await?),
         };
-        self.finish_row(&mut change.returning, new, others, table).await
+        match written {
+            Some((table, new)) => self.finish_row(&mut change.returning, new, others, table).await,
+            None => Ok(()),
+        }
     }
 
     /// A violation that shows its row, of which only parts were read: the same, of the whole row.
@@ -712,7 +788,7 @@ impl<'a> Runner<'a> {
         error: SqlError,
     ) -> SqlResult<SqlError> {
         let shows_row = [SqlState::NOT_NULL_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code());
-        if change.parts.is_none() || !shows_row {
+        if change.parts.is_none() || !shows_row || self.needs_whole_rows {
             return Ok(error);
         }
         let table = self.program.table.id;
@@ -731,28 +807,25 @@ impl<'a> Runner<'a> {
         Ok(self.program.check(&row, &context).err().unwrap_or(error))
     }
 
-    /// Writes a row whose new values belong to another partition there. Gives that table, and the row as its old one has it.
-    pub(super) async fn move_to_partition(
-        &mut self,
-        key: &Key,
-        old: Row,
-        assignments: &[Assignment],
-        values: Vec<Datum>,
-    ) -> SqlResult<(u32, Row)> {
+    /// Moves a changed row to another partition if it belongs there. Gives its table, and the row as its old one has it; `None` if
+    /// a trigger has skipped it.
+    pub(super) async fn place_changed(&mut self, applied: Applied) -> SqlResult<Option<(u32, Row)>> {
         let program = self.program.clone();
-        let mut new = old.clone();
-        for (assignment, value) in assignments.iter().zip(values) {
-            new[assignment.column as usize] = value;
-        }
-        program.generate(&mut new, &self.writer.eval_context())?;
+        let (key, old, new) = match applied {
+            Applied::Written(row) => return Ok(Some((program.table.id, row))),
+            Applied::Skipped => return Ok(None),
+            Applied::Elsewhere { key, old, new } => (key, old, new),
+        };
         let root = self.plan.program.clone();
         if root.routing.is_none() {
             return Err(violation::partition(&program.table, &new, &self.writer.eval_context()));
         }
-        let (target, written) = self.writer.move_row(&root, &program, key, &old, &new).await?;
+        let Some((target, written)) = Box::pin(self.writer.move_row(&root, &program, &key, &old, &new)).await? else {
+            return Ok(None);
+        };
         let row = Mapping::between(&root.table, &target.table).to_parent(&written);
         let row = Mapping::between(&root.table, &program.table).to_child(row);
-        Ok((target.table.id, row))
+        Ok(Some((target.table.id, row)))
     }
 }
 
@@ -775,8 +848,7 @@ struct Changing<'a> {
     read: Vec<Path>,
     /// Whether `derived`, `read` and `parts` are made anew for each row of the source.
     awaits_source: bool,
-    /// Whether rows may go to another key or partition.
-    moves: bool,
+
     partition_columns: Vec<u16>,
     /// Which parts of documents are enough, if not all are needed.
     parts: Option<Parts>,

@@ -4,6 +4,7 @@ use storage::path::Parts;
 use storage::{Datum, Row};
 use txn::{Isolation, Key, Mode, RowPart};
 
+use super::apply::Applied;
 use super::derive::{self, Target};
 use super::footprint::awaits_source;
 use super::index::{self, Entry};
@@ -185,6 +186,7 @@ impl Runner<'_> {
         };
         let key = &standing.key;
         let mut compiled = compiled.evaluator(self.scope);
+        self.turn_to(self.program.clone())?;
         self.row_columns = place.mapping.columns(&self.modify.row_columns).into();
         self.partition_columns = self.writer.partition_columns(&self.program)?;
         if self.writer.written(self.program.table.id, key).is_some() {
@@ -227,12 +229,15 @@ impl Runner<'_> {
         for i in 0..count {
             values.push(compiled.eval(i, &both).await?);
         }
-        let new = self.apply(locked, &derived, &update.assignments, values).await?;
-        let Some((_, new)) = new else {
-            return Err(
-                SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
-                    .detail("The result tuple would appear in a different partition than the original tuple."),
-            );
+        let new = match self.apply(locked, &derived, &update.assignments, values).await? {
+            Applied::Written(new) => new,
+            Applied::Skipped => return Ok(true),
+            Applied::Elsewhere { .. } => {
+                return Err(
+                    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
+                        .detail("The result tuple would appear in a different partition than the original tuple."),
+                );
+            }
         };
         let table = self.program.table.id;
         // The low 31 bits of the transaction's id, because clients cast it to integer; 0 would mean that the row is new.

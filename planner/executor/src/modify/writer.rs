@@ -16,7 +16,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use storage::key::{KeyOrder, encode_columns};
 use storage::{Action, Datum, Path, PathOp, Row};
-use txn::{AddIncrement, Key, LockName, LockRequest, Mode, RowNumber, RowPart, RowWrite};
+use txn::{AddIncrement, CommandId, Key, LockName, LockRequest, Mode, RowNumber, RowPart, RowWrite};
 
 use super::delta::{narrowed, operations};
 use super::foreign_key::ForeignKeyQueue;
@@ -24,7 +24,7 @@ use super::index::{self, Entry};
 use super::program::TableProgram;
 use super::violation;
 use crate::Executor;
-use crate::catalog::{Index, IndexSource, LockGranularity, Relation};
+use crate::catalog::{Index, IndexSource, LockGranularity, Relation, TriggerEvent};
 use crate::counters::RelationEvent;
 use crate::deparse::objects::index_keys;
 use crate::eval::EvalContext;
@@ -117,9 +117,12 @@ const QUESTIONS_MAX: usize = 512;
 pub(crate) struct StatementWrites {
     /// Rows it wrote, and whether they still exist: a later row of the statement must see them for uniqueness, and may not
     /// change them again.
-    rows: HashMap<(u32, Key), bool>,
-    /// Unique values it took (`Some`) or gave up (`None`).
-    values: HashMap<(u32, Bytes), Option<Key>>,
+    rows: HashMap<(u32, Key), (bool, CommandId)>,
+    /// Unique values it took (`Some`) or gave up (`None`). Like `rows`, they are the newest state only during their command: after
+    /// that the transaction shows them, and a trigger may have changed them.
+    values: HashMap<(u32, Bytes), (Option<Key>, CommandId)>,
+    /// The triggers that fire when it ends.
+    pub(crate) triggers: super::fire::TriggerQueue,
     /// How many WITH are at work, one inside of the other, whose parts write.
     depth: u32,
     /// What parts have left to the end of the statement.
@@ -156,21 +159,27 @@ pub struct Writer<'a> {
     pub(super) queue: ForeignKeyQueue,
     /// Whether nothing may wait for the end of the transaction.
     pub(super) is_immediate: bool,
+    pub(super) armed: super::fire::Armed,
 }
 
 impl<'a> Writer<'a> {
-    /// A writer for one statement.
+    /// A writer that fires no trigger.
     pub fn new(executor: &'a Executor, context: &StatementContext) -> Self {
-        Self::of_part(executor, context, Arc::default())
+        let mut writer = Self::of_part(executor, context, Arc::default());
+        writer.armed.is_on = false;
+        writer
     }
 
     /// A writer for a part of a statement that has written this so far.
-    pub(super) fn of_part(
+    pub(crate) fn of_part(
         executor: &'a Executor,
         context: &StatementContext,
         writes: Arc<Mutex<StatementWrites>>,
     ) -> Self {
+        let mut armed = super::fire::Armed::default();
+        armed.is_on = true;
         Self {
+            armed,
             executor,
             context: context.clone(),
             writes,
@@ -191,11 +200,24 @@ impl<'a> Writer<'a> {
 
     /// Whether this statement already wrote the row (`true` if it still exists).
     pub fn written(&self, table: u32, key: &Key) -> Option<bool> {
-        self.writes.lock().rows.get(&(table, key.clone())).copied()
+        self.writes
+            .lock()
+            .rows
+            .get(&(table, key.clone()))
+            .map(|(exists, _)| *exists)
+    }
+
+    /// As [`Self::written`]; the inner `None` if only the transaction knows what has become of the row since.
+    fn written_now(&self, table: u32, key: &Key) -> Option<Option<bool>> {
+        let (exists, command) = self.writes.lock().rows.get(&(table, key.clone())).copied()?;
+        Some((command == self.context.transaction.command()).then_some(exists))
     }
 
     fn note_row(&self, table: u32, key: &Key, exists: bool) {
-        self.writes.lock().rows.insert((table, key.clone()), exists);
+        self.writes
+            .lock()
+            .rows
+            .insert((table, key.clone()), (exists, self.context.transaction.command()));
     }
 
     /// Leaves what is queued to the end of the statement if this is a part of it; else takes what parts have left.
@@ -365,6 +387,7 @@ impl<'a> Writer<'a> {
         }
         self.write_terms(program, &key, (None, Some(&row)))?;
         self.learn_row(program, &row)?;
+        self.after_row(&program.table, TriggerEvent::Insert, None, Some(&row))?;
         self.queue.inserted(&self.context, program, &row)?;
         self.note_row(table, &key, true);
         self.context.transaction.write(table, &key, RowWrite::Put(row))?;
@@ -430,14 +453,26 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// Deletes a locked row (X on the row is held).
+    /// Deletes a locked row (X on the row is held), unless a trigger skips it. No trigger may have written it after `since`.
     ///
     /// # Errors
     /// What locks and expressions raise.
-    pub async fn delete(&mut self, program: &Arc<TableProgram>, key: &Key, old: &Row) -> SqlResult<()> {
+    pub async fn delete(
+        &mut self,
+        program: &Arc<TableProgram>,
+        (key, since): (&Key, CommandId),
+        old: &Row,
+    ) -> SqlResult<bool> {
+        if self
+            .before_change(&program.table, (key, since), old, None)
+            .await?
+            .is_none()
+        {
+            return Ok(false);
+        }
         self.delete_row(program, key, old, RowWrite::Delete).await?;
         self.queue.deleted(&self.context, program, key, old);
-        Ok(())
+        Ok(true)
     }
 
     /// As [`Self::delete`], but for what refers to the row. `write` says what becomes of it.
@@ -472,6 +507,7 @@ impl<'a> Writer<'a> {
             self.write_entry(table, index, entry, key, false)?;
         }
         self.write_terms(program, key, (Some(old), None))?;
+        self.after_row(&program.table, TriggerEvent::Delete, Some(old), None)?;
         self.note_row(table, key, false);
         self.context.transaction.write(table, key, write)?;
         self.context.session.count(table, RelationEvent::Delete);
@@ -581,6 +617,7 @@ impl<'a> Writer<'a> {
             }
         }
         self.queue.updated(&self.context, program, key, old, &new)?;
+        self.after_row(&program.table, TriggerEvent::Update, Some(old), Some(&new))?;
         self.write_terms(program, key, (Some(old), (!is_moved).then_some(&new)))?;
         if is_moved {
             self.write_terms(program, &new_key, (None, Some(&new)))?;
@@ -621,22 +658,29 @@ impl<'a> Writer<'a> {
 
     /// Whether a row exists in the newest state, this statement's writes included (its lock is held).
     async fn exists(&self, table: u32, key: &Key) -> SqlResult<bool> {
-        if let Some(exists) = self.written(table, key) {
-            return Ok(exists);
+        match self
+            .written_now(table, key)
+            .unwrap_or_else(|| self.ahead.rows.get(&(table, key.clone())).copied())
+        {
+            Some(exists) => Ok(exists),
+            None => Ok(self.context.transaction.exists(table, key).await?),
         }
-        if let Some(exists) = self.ahead.rows.get(&(table, key.clone())) {
-            return Ok(*exists);
-        }
-        Ok(self.context.transaction.exists(table, key).await?)
     }
 
     /// The row that has a unique value in the newest state, this statement's writes included (its lock is held).
     pub(super) async fn holder(&mut self, table: u32, index: &Index, entry: &Entry) -> SqlResult<Option<Key>> {
         let known = self.writes.lock().values.get(&(index.id, entry.value.clone())).cloned();
-        if let Some(known) = known {
-            return Ok(known);
+        if let Some((holder, command)) = &known
+            && *command == self.context.transaction.command()
+        {
+            return Ok(holder.clone());
         }
-        let holders = match self.ahead.values.remove(&(index.id, entry.value.clone())) {
+        let holders = match self
+            .ahead
+            .values
+            .remove(&(index.id, entry.value.clone()))
+            .filter(|_| known.is_none())
+        {
             Some(holders) => holders,
             None => {
                 let transaction = &self.context.transaction;
@@ -647,7 +691,7 @@ impl<'a> Writer<'a> {
         };
         Ok(holders
             .into_iter()
-            .find(|holder| self.written(table, holder) != Some(false)))
+            .find(|holder| self.written_now(table, holder) != Some(Some(false))))
     }
 
     /// 23505 if several rows have a value of the unique index of a deferrable constraint (its lock is held).
@@ -682,10 +726,10 @@ impl<'a> Writer<'a> {
     ) -> SqlResult<()> {
         if index.unique && !index.deferrable && !entry.is_distinct {
             let holder = present.then(|| key.clone());
-            self.writes
-                .lock()
-                .values
-                .insert((index.id, entry.value.clone()), holder);
+            self.writes.lock().values.insert(
+                (index.id, entry.value.clone()),
+                (holder, self.context.transaction.command()),
+            );
         }
         Ok(self
             .context
@@ -751,6 +795,12 @@ pub fn moved_away() -> SqlError {
         SqlState::SERIALIZATION_FAILURE,
         "tuple to be locked was already moved to another partition due to concurrent update",
     )
+}
+
+/// Whether a statement failed on a row that went to another partition. No schema change causes that, so planning again would
+/// only hide the error whenever some unrelated DDL happened to commit meanwhile.
+pub fn is_moved_away(error: &SqlError) -> bool {
+    error.fields().message == moved_away().fields().message
 }
 
 /// A lock on a part of a row.

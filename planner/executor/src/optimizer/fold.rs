@@ -45,9 +45,15 @@ pub(crate) fn conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
 ///
 /// PostgreSQL tests the cheaper condition first, and queries rely on that to guard a cast or a division. Conditions that cannot
 /// raise an error go before all others here, whatever they cost: PostgreSQL may have used them for an index scan, and testing
-/// them early can only avoid errors.
+/// them early can only avoid errors. Policies come first among the others (RLS1).
 pub(crate) fn ordered_conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
-    conjuncts.sort_by_cached_key(|conjunct| (conjunct.may_raise(), conjunct.cost()));
+    conjuncts.sort_by_cached_key(|conjunct| {
+        (
+            conjunct.may_raise(),
+            !crate::bind::is_policy_filter(conjunct),
+            conjunct.cost(),
+        )
+    });
     conjunction(conjuncts)
 }
 

@@ -50,7 +50,10 @@ pub(super) fn postpone(estimator: &Estimator<'_>, left: &Rel, right: &mut Rel, o
     let is_late = |conjunct: &Expr| {
         let own: Vec<_> = conjunct.columns().intersection(&produced).copied().collect();
         let is_typed = !own.is_empty() && own.iter().all(|id| types.contains_key(id));
-        conjunct.has_subquery() && is_typed && unnest(conjunct.clone()).is_err()
+        conjunct.has_subquery()
+            && !crate::bind::is_policy_filter(conjunct)
+            && is_typed
+            && unnest(conjunct.clone()).is_err()
     };
     // Only from the end: a condition may guard those behind it, and the select list, against errors.
     let mut kept = split_conjuncts(predicate.clone());

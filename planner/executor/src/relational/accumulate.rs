@@ -9,6 +9,7 @@ use crate::eval::{EvalContext, Program, SessionView, portable};
 use crate::functions::{Accumulator, Body, CallTypes, Function};
 use crate::relational::evaluator::Evaluator;
 use crate::relational::operators::sort::{KeyProgram, compare_keys};
+use crate::routine::Fold;
 use crate::{SqlError, SqlResult, Type};
 
 /// A compiled aggregate call. Another node can be sent one without DISTINCT and ORDER BY.
@@ -83,7 +84,8 @@ impl AggregateProgram {
     pub fn maker(function: &'static Function) -> Option<fn(&CallTypes<'_>) -> Box<dyn Accumulator>> {
         match function.body {
             Body::Aggregate(make) => Some(make),
-            Body::Scalar(_) | Body::Set(_) | Body::Rows(_) | Body::Window | Body::Routine => None,
+            Body::Routine => Some(|_| unreachable!("a user's aggregate has a Fold")),
+            Body::Scalar(_) | Body::Set(_) | Body::Rows(_) | Body::Window => None,
         }
     }
 
@@ -121,14 +123,18 @@ impl AggregateProgram {
         self.distinct || !self.order.is_empty()
     }
 
-    pub(crate) fn accumulator(&self) -> Box<dyn Accumulator> {
+    /// An empty state that takes rows as they come.
+    pub(crate) fn direct(&self) -> GroupState {
+        if self.function.is_routine() {
+            return GroupState::User(Fold::default());
+        }
         let mut accumulator = (self.make)(&CallTypes {
             args: &self.arg_types,
             result: self.result,
         });
         let order: Vec<_> = self.order.iter().map(|key| (key.descending, key.nulls_first)).collect();
         accumulator.set_order(&order);
-        accumulator
+        GroupState::Direct(accumulator)
     }
 }
 
@@ -138,6 +144,8 @@ pub enum GroupState {
     Count(i64),
     /// Rows fed as they come.
     Direct(Box<dyn Accumulator>),
+    /// The same, of an aggregate that a user defined.
+    User(Fold),
     /// Rows kept until the end, because they have to be sorted or made distinct first.
     Buffered {
         /// Arguments and sort keys of each row.
@@ -158,7 +166,7 @@ impl GroupState {
         } else if aggregate.counts {
             GroupState::Count(0)
         } else {
-            GroupState::Direct(aggregate.accumulator())
+            aggregate.direct()
         }
     }
 
@@ -174,6 +182,7 @@ impl GroupState {
                 accumulator.add_with(session, args)?;
                 Ok(accumulator.size().saturating_sub(before))
             }
+            GroupState::User(fold) => fold.add(aggregate, args, session),
             GroupState::Buffered { rows, seen } => {
                 let count = aggregate.args.len();
                 if aggregate.distinct && !seen.insert(aggregate.distinct_key(&args[..count])) {
@@ -194,7 +203,7 @@ impl GroupState {
                 true
             }
             GroupState::Direct(accumulator) => accumulator.remove(args),
-            GroupState::Buffered { .. } => false,
+            GroupState::User(_) | GroupState::Buffered { .. } => false,
         }
     }
 
@@ -203,6 +212,7 @@ impl GroupState {
         match self {
             GroupState::Count(count) => Ok(Datum::Int8(*count)),
             GroupState::Direct(accumulator) => accumulator.finish(),
+            GroupState::User(fold) => fold.finish(aggregate, context.session),
             GroupState::Buffered { rows, .. } => {
                 let count = aggregate.args.len();
                 if aggregate.distinct {
@@ -218,11 +228,11 @@ impl GroupState {
                 if !aggregate.order.is_empty() {
                     rows.sort_by(|left, right| compare_keys(&left[count..], &right[count..], &aggregate.order));
                 }
-                let mut accumulator = aggregate.accumulator();
+                let mut state = aggregate.direct();
                 for row in rows.iter() {
-                    accumulator.add_with(context.session, &row[..count])?;
+                    state.add(aggregate, &row[..count], context.session)?;
                 }
-                accumulator.finish()
+                state.finish(aggregate, context)
             }
         }
     }
@@ -235,6 +245,6 @@ impl AggregateProgram {
     }
 
     fn keeps_rows(&self) -> bool {
-        self.function.name.ends_with("agg")
+        self.function.name.ends_with("agg") || self.function.is_routine()
     }
 }

@@ -189,7 +189,8 @@ pub fn is_columnar(plan: &dyn Plan) -> bool {
         let is_volatile = calls
             .flat_map(|call| call.args.iter().chain(&call.filter))
             .any(Program::is_volatile);
-        return has_one_set && plan.groupings.is_empty() && plan.subplans.is_empty() && !is_volatile;
+        let is_built_in = plan.aggregates.iter().all(|call| !call.function.is_routine());
+        return has_one_set && is_built_in && plan.groupings.is_empty() && plan.subplans.is_empty() && !is_volatile;
     }
     if let Some(plan) = any.downcast_ref::<SortPlan>() {
         return plan.subplans.is_empty() && plan.presorted == 0;

@@ -61,8 +61,10 @@ pub trait ModifyHook: Send + Sync {
 
     /// Runs a function that a user defined; gives the rows of its result, one if it is no set.
     async fn call(&self, call: RoutineCall) -> SqlResult<Vec<Vec<Datum>>> {
-        let name = call.function.name;
-        Err(SqlError::unsupported(format!("a call of function {name} here")))
+        Err(SqlError::unsupported(format!(
+            "a call of function {} here",
+            call.routine
+        )))
     }
 }
 

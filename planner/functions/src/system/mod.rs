@@ -207,3 +207,11 @@ fn options(_context: &mut CallContext<'_>, args: &[Datum]) -> SqlResult<Vec<Vec<
         })
         .collect()
 }
+
+/// The body of a built-in trigger function, which the executor runs by itself.
+pub(crate) fn only_as_trigger(_: &mut CallContext<'_>, _: &[Datum]) -> SqlResult<Datum> {
+    Err(SqlError::new(
+        SqlState::TRIGGER_PROTOCOL_VIOLATED,
+        "trigger functions can only be called as triggers",
+    ))
+}

@@ -43,7 +43,8 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar(2855, "pg_is_other_temp_schema", &[OID], BOOL, |c, a| c.session.catalog_call("pg_is_other_temp_schema", a)).stable(),
     scalar(3809, "pg_export_snapshot", &[], TEXT, |c, a| c.session.catalog_call("pg_export_snapshot", a)).volatile(),
     scalar(315, "pg_jit_available", &[], BOOL, |_, a| nullary(|| false, a)).volatile(),
-    scalar(3163, "pg_trigger_depth", &[], INT4, |_, a| nullary(|| 0i32, a)).stable(),
+    scalar(3163, "pg_trigger_depth", &[], INT4, |c, a| c.session.catalog_call("pg_trigger_depth", a)).stable(),
+    scalar(1291, "suppress_redundant_updates_trigger", &[], TRIGGER, super::only_as_trigger).volatile(),
     // Types.
     scalar(1619, "pg_typeof", &[ANY], REGTYPE, |c, a| unary_with(|c: &mut CallContext<'_>, _: &Datum| Oid(c.types.args.first().map_or(0, |ty| ty.oid)), c, a)).lenient().stable(),
     scalar(1081, "format_type", &[OID, INT4], TEXT, |c, a| binary_with(format_type, c, a)).lenient().stable(),

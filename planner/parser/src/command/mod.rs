@@ -125,6 +125,13 @@ pub enum Command {
     },
     /// COPY
     Copy(Box<CopyStatement>),
+    /// DO
+    Do {
+        /// The block.
+        body: String,
+        /// LANGUAGE
+        language: Option<String>,
+    },
     /// CHECKPOINT
     Checkpoint,
     /// SET TRANSACTION SNAPSHOT
@@ -171,9 +178,26 @@ pub(crate) fn starting_with(word: &str) -> Option<ReadCommand> {
         "unlisten" => unlisten,
         "notify" => notify,
         "copy" => copy::copy,
+        "do" => anonymous_block,
         "checkpoint" => |_| Ok(Command::Checkpoint),
         _ => return None,
     })
+}
+
+fn anonymous_block(reader: &mut Reader<'_>) -> SqlResult<Command> {
+    let (mut body, mut language) = (None, None);
+    let syntax = |message: &str| crate::SqlError::new(crate::SqlState::SYNTAX_ERROR, message);
+    while !reader.at_end() {
+        let repeated = match reader.take("language") {
+            true => language.replace(reader.constant()?),
+            false => body.replace(reader.text()?),
+        };
+        if repeated.is_some() {
+            return Err(syntax("conflicting or redundant options"));
+        }
+    }
+    let body = body.ok_or_else(|| syntax("no inline code specified"))?;
+    Ok(Command::Do { body, language })
 }
 
 fn discard(reader: &mut Reader<'_>) -> SqlResult<Command> {

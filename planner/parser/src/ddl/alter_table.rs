@@ -6,7 +6,7 @@ use sqlparser::tokenizer::Token;
 use super::reader::{Parse, Reader, set_once};
 use super::{
     ColumnDef, Deferral, Generated, KeyUsingIndex, Parameter, PartitionBound, RoleSpec, SequenceOptions,
-    TableConstraint, TableRef,
+    TableConstraint, TableRef, TriggerChoice, TriggerMode,
 };
 
 /// ALTER TABLE, VIEW, MATERIALIZED VIEW or SEQUENCE with a list of actions.
@@ -95,6 +95,12 @@ pub enum AlterTableAction {
     SetParameters(Vec<Parameter>),
     /// `RESET (…)`
     ResetParameters(Vec<Parameter>),
+    /// ENABLE or DISABLE TRIGGER.
+    SetTriggers(TriggerChoice, TriggerMode),
+    /// ENABLE or DISABLE ROW LEVEL SECURITY.
+    EnableRowSecurity(bool),
+    /// FORCE or NO FORCE ROW LEVEL SECURITY.
+    ForceRowSecurity(bool),
     /// `CLUSTER ON index`
     ClusterOn(Ident),
     /// SET WITHOUT CLUSTER and SET WITHOUT OIDS, which hold for every table.
@@ -162,17 +168,11 @@ pub enum IdentityChange {
 /// The actions that Cambium lacks, by their first words; a longer phrase precedes its prefix.
 const UNSUPPORTED_ACTIONS: &[&str] = &[
     "DEPENDS ON EXTENSION",
-    "DISABLE ROW LEVEL SECURITY",
     "DISABLE RULE",
-    "DISABLE TRIGGER",
-    "ENABLE ALWAYS",
-    "ENABLE REPLICA",
-    "ENABLE ROW LEVEL SECURITY",
+    "ENABLE ALWAYS RULE",
+    "ENABLE REPLICA RULE",
     "ENABLE RULE",
-    "ENABLE TRIGGER",
-    "FORCE ROW LEVEL SECURITY",
     "NO DEPENDS ON EXTENSION",
-    "NO FORCE ROW LEVEL SECURITY",
     "NOT OF",
     "OF",
     "OPTIONS",
@@ -206,8 +206,31 @@ impl Reader<'_, '_> {
             }
             return Ok(Action::Unsupported(action));
         }
+        let modes = [
+            ("enable trigger", TriggerMode::Origin),
+            ("enable replica trigger", TriggerMode::Replica),
+            ("enable always trigger", TriggerMode::Always),
+            ("disable trigger", TriggerMode::Disabled),
+        ];
         Ok(if self.eat("add") {
             self.add_action()?
+        } else if let Some(mode) = self.choose(&modes) {
+            let choice = match self.choose(&[("all", true), ("user", false)]) {
+                Some(true) => TriggerChoice::All,
+                Some(false) => TriggerChoice::User,
+                None => TriggerChoice::Named(self.ident()?),
+            };
+            Action::SetTriggers(choice, mode)
+        } else if let Some(is_on) = self.choose(&[
+            ("enable row level security", true),
+            ("disable row level security", false),
+        ]) {
+            Action::EnableRowSecurity(is_on)
+        } else if let Some(is_on) = self.choose(&[
+            ("force row level security", true),
+            ("no force row level security", false),
+        ]) {
+            Action::ForceRowSecurity(is_on)
         } else if self.eat("drop") {
             self.drop_action()?
         } else if self.eat("alter constraint") {

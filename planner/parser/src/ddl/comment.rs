@@ -29,6 +29,7 @@ pub enum CommentTarget {
     Type(ObjectName),
     Domain(ObjectName),
     Function(FunctionName),
+    Part(super::TablePart),
     Schema(Ident),
     Database(Ident),
     Role(Ident),
@@ -65,8 +66,10 @@ impl Reader<'_, '_> {
             }
             let table = self.name()?;
             CommentTarget::Constraint { name, table }
-        } else if self.eat("function") {
-            CommentTarget::Function(self.function_name()?)
+        } else if let Some(class) = self.choose(super::function::ROUTINE_CLASSES) {
+            CommentTarget::Function(self.function_name(class)?)
+        } else if let Some(class) = self.choose(super::trigger::PART_CLASSES) {
+            CommentTarget::Part(self.table_part(class)?)
         } else if self.eat("schema") {
             CommentTarget::Schema(self.ident()?)
         } else if self.eat("database") {

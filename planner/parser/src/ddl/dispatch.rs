@@ -5,16 +5,16 @@ use sqlparser::parser::Parser;
 use super::Ddl;
 use super::alter_table::RelationClass;
 use super::drop::DropClass;
+use super::function::ROUTINE_CLASSES;
 use super::reader::{Parse, Reader, unsupported};
+use super::trigger::{PART_CLASSES, PartClass};
 use crate::dialect::CambiumDialect;
 
 /// The kinds of objects that PostgreSQL has and Cambium lacks; a longer phrase precedes its prefix.
 const UNSUPPORTED_OBJECTS: &[&str] = &[
     "ACCESS METHOD",
-    "AGGREGATE",
     "CAST",
     "COLLATION",
-    "CONSTRAINT TRIGGER",
     "CONVERSION",
     "DEFAULT CONVERSION",
     "EVENT TRIGGER",
@@ -29,12 +29,9 @@ const UNSUPPORTED_OBJECTS: &[&str] = &[
     "OPERATOR FAMILY",
     "OPERATOR",
     "PARAMETER",
-    "POLICY",
     "PROCEDURAL LANGUAGE",
-    "PROCEDURE",
     "PUBLICATION",
     "ROLE",
-    "ROUTINE",
     "RULE",
     "SERVER",
     "STATISTICS",
@@ -43,7 +40,6 @@ const UNSUPPORTED_OBJECTS: &[&str] = &[
     "TABLESPACE",
     "TEXT SEARCH",
     "TRANSFORM",
-    "TRIGGER",
     "TRUSTED LANGUAGE",
     "TRUSTED PROCEDURAL LANGUAGE",
     "USER MAPPING",
@@ -99,8 +95,15 @@ impl Reader<'_, '_> {
             Ddl::CreateIndex(Box::new(self.create_index()?))
         } else if self.eat("sequence") {
             Ddl::CreateSequence(self.create_sequence(temporary)?)
-        } else if self.eat("function") {
-            Ddl::CreateFunction(Box::new(self.create_function(or_replace)?))
+        } else if self.eat("aggregate") {
+            Ddl::CreateAggregate(Box::new(self.create_aggregate(or_replace)?))
+        } else if let Some(class) = self.choose(ROUTINE_CLASSES) {
+            Ddl::CreateFunction(Box::new(self.create_function(or_replace, class)?))
+        } else if self.is_at("trigger") || self.is_at("constraint trigger") {
+            Ddl::CreateTrigger(Box::new(self.create_trigger(or_replace)?))
+        } else if self.eat("policy") {
+            let part = self.table_part(PartClass::Policy)?;
+            Ddl::CreatePolicy(Box::new(self.policy_clauses(part)?))
         } else if self.eat("type") {
             Ddl::CreateType(self.create_type()?)
         } else if self.eat("domain") {
@@ -136,8 +139,15 @@ impl Reader<'_, '_> {
             self.alter_sequence()?
         } else if self.eat("index") {
             Ddl::AlterIndex(self.alter_index()?)
-        } else if self.eat("function") {
-            Ddl::AlterFunction(self.alter_function()?)
+        } else if let Some(class) = self.choose(ROUTINE_CLASSES) {
+            Ddl::AlterFunction(self.alter_function(class)?)
+        } else if let Some(class) = self.choose(PART_CLASSES) {
+            let part = self.table_part(class)?;
+            match self.clause("rename to", Self::ident)? {
+                Some(name) => Ddl::RenamePart(part, name),
+                None if class == PartClass::Trigger => return unsupported("DEPENDS ON EXTENSION"),
+                None => Ddl::AlterPolicy(Box::new(self.policy_clauses(part)?)),
+            }
         } else if let Some(is_domain) = self.choose(&[("type", false), ("domain", true)]) {
             Ddl::AlterType(self.alter_type(is_domain)?)
         } else if self.eat("schema") {
@@ -168,8 +178,10 @@ impl Reader<'_, '_> {
             Ddl::Drop(self.drop_objects(class)?)
         } else if self.eat("index") {
             Ddl::DropIndex(self.drop_index()?)
-        } else if self.eat("function") {
-            Ddl::DropFunction(self.drop_function()?)
+        } else if let Some(class) = self.choose(ROUTINE_CLASSES) {
+            Ddl::DropFunction(self.drop_function(class)?)
+        } else if let Some(class) = self.choose(PART_CLASSES) {
+            Ddl::DropPart(self.drop_part(class)?)
         } else if self.eat("database") {
             Ddl::DropDatabase(self.drop_database()?)
         } else if self.eat("owned by") {

@@ -37,6 +37,7 @@ mod sequence;
 mod table;
 #[cfg(test)]
 mod tests;
+mod trigger;
 mod user_type;
 mod view;
 
@@ -51,8 +52,8 @@ pub use database::{AlterDatabase, CreateDatabase, DatabaseChange, DatabaseOption
 pub(crate) use dispatch::parse;
 pub use drop::{DropClass, DropObjects};
 pub use function::{
-    AlterFunction, ArgumentMode, CreateFunction, DropFunction, FunctionArgument, FunctionBody, FunctionChange,
-    FunctionName, FunctionResult, Parallel, Volatility,
+    AlterFunction, ArgumentMode, CreateAggregate, CreateFunction, DropFunction, FunctionArgument, FunctionBody,
+    FunctionChange, FunctionName, FunctionOptions, FunctionResult, LIKE_COLUMN, Parallel, RoutineClass, Volatility,
 };
 pub use index::{AlterIndex, CreateIndex, DropIndex, IndexChange, IndexElement};
 pub use lock::{Lock, LockMode, TableRef, Truncate};
@@ -60,6 +61,10 @@ pub use maintenance::{Maintain, MaintainedTable};
 pub use parameter::Parameter;
 pub use partition::{PartitionBound, PartitionBy, PartitionOf, RangeValue};
 pub use privilege::{DefaultClass, DefaultPrivileges, Grant, GrantAction, GrantRole, GrantTarget, PrivilegeList};
+pub use trigger::{
+    CreateTrigger, DefinePolicy, DropPart, PartClass, PolicyCommand, TablePart, TriggerChoice, TriggerEvent,
+    TriggerMode, TriggerTiming,
+};
 
 pub use role::{
     AlterRole, AlterRoleSetting, CreateRole, DropRole, ReassignOwned, RoleChange, RoleOptions, RoleSpec, SettingChange,
@@ -80,6 +85,7 @@ pub enum Ddl {
     AlterDatabase(AlterDatabase),
     AlterDefaultPrivileges(DefaultPrivileges),
     AlterFunction(AlterFunction),
+    AlterPolicy(Box<DefinePolicy>),
     AlterRole(AlterRole),
     AlterRoleSetting(AlterRoleSetting),
     AlterSchema(AlterSchema),
@@ -87,17 +93,20 @@ pub enum Ddl {
     AlterTable(AlterTable),
     AlterType(AlterType),
     Comment(Comment),
+    CreateAggregate(Box<CreateAggregate>),
     CreateDatabase(CreateDatabase),
     CreateDomain(Box<CreateDomain>),
     CreateExtension(CreateExtension),
     CreateFunction(Box<CreateFunction>),
     CreateIndex(Box<CreateIndex>),
     CreateMaterializedView(CreateMaterializedView),
+    CreatePolicy(Box<DefinePolicy>),
     CreateRole(CreateRole),
     CreateSchema(CreateSchema),
     CreateSequence(CreateSequence),
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
+    CreateTrigger(Box<CreateTrigger>),
     CreateType(CreateType),
     CreateView(CreateView),
     Drop(DropObjects),
@@ -105,6 +114,7 @@ pub enum Ddl {
     DropFunction(DropFunction),
     DropIndex(DropIndex),
     DropOwned(Vec<RoleSpec>),
+    DropPart(DropPart),
     DropRole(DropRole),
     Grant(Grant),
     GrantRole(GrantRole),
@@ -112,6 +122,7 @@ pub enum Ddl {
     Maintain(Maintain),
     ReassignOwned(ReassignOwned),
     Refresh(Refresh),
+    RenamePart(TablePart, sqlparser::ast::Ident),
     AlterIndex(AlterIndex),
     Truncate(Truncate),
 }
@@ -122,7 +133,20 @@ impl Ddl {
         match self {
             Ddl::AlterDatabase(_) => "ALTER DATABASE",
             Ddl::AlterDefaultPrivileges(_) => "ALTER DEFAULT PRIVILEGES",
-            Ddl::AlterFunction(_) => "ALTER FUNCTION",
+            Ddl::AlterFunction(alter) => match alter.function.class {
+                RoutineClass::Function => "ALTER FUNCTION",
+                RoutineClass::Procedure => "ALTER PROCEDURE",
+                RoutineClass::Aggregate => "ALTER AGGREGATE",
+                RoutineClass::Routine => "ALTER ROUTINE",
+            },
+            Ddl::RenamePart(part, _) if part.class == PartClass::Trigger => "ALTER TRIGGER",
+            Ddl::AlterPolicy(_) | Ddl::RenamePart(..) => "ALTER POLICY",
+            Ddl::CreateAggregate(_) => "CREATE AGGREGATE",
+            Ddl::CreatePolicy(_) => "CREATE POLICY",
+            Ddl::CreateTrigger(_) => "CREATE TRIGGER",
+            Ddl::DropPart(drop) if drop.part.class == PartClass::Trigger => "DROP TRIGGER",
+            Ddl::DropPart(_) => "DROP POLICY",
+            Ddl::CreateFunction(create) if create.is_procedure => "CREATE PROCEDURE",
             Ddl::AlterRole(_) | Ddl::AlterRoleSetting(_) => "ALTER ROLE",
             Ddl::AlterSchema(_) => "ALTER SCHEMA",
             Ddl::AlterSequence(_) => "ALTER SEQUENCE",
@@ -145,7 +169,12 @@ impl Ddl {
             Ddl::CreateView(_) => "CREATE VIEW",
             Ddl::Drop(drop) => drop.class.tag(),
             Ddl::DropDatabase(_) => "DROP DATABASE",
-            Ddl::DropFunction(_) => "DROP FUNCTION",
+            Ddl::DropFunction(drop) => match drop.functions[0].class {
+                RoutineClass::Function => "DROP FUNCTION",
+                RoutineClass::Procedure => "DROP PROCEDURE",
+                RoutineClass::Aggregate => "DROP AGGREGATE",
+                RoutineClass::Routine => "DROP ROUTINE",
+            },
             Ddl::DropIndex(_) => "DROP INDEX",
             Ddl::DropOwned(_) => "DROP OWNED",
             Ddl::DropRole(_) => "DROP ROLE",

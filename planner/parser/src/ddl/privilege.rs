@@ -3,9 +3,9 @@
 use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
+use super::function::ROUTINE_CLASSES;
 use super::reader::{Parse, Reader};
-use super::{Ddl, FunctionName, RoleSpec};
-use crate::SqlError;
+use super::{Ddl, FunctionName, RoleSpec, RoutineClass};
 
 /// GRANT or REVOKE of privileges on objects.
 #[derive(Clone, Debug, PartialEq)]
@@ -14,6 +14,8 @@ pub struct Grant {
     pub action: GrantAction,
     /// The privileges.
     pub privileges: PrivilegeList,
+    /// Those that are for some columns only.
+    pub on_columns: Vec<(PrivilegeList, Vec<Ident>)>,
     /// The objects.
     pub target: GrantTarget,
     /// The roles after TO or FROM.
@@ -94,6 +96,8 @@ pub enum GrantTarget {
     Databases(Vec<Ident>),
     /// `ALL … IN SCHEMA`
     AllInSchemas(DefaultClass, Vec<Ident>),
+    /// The same for procedures or functions only.
+    RoutinesInSchemas(RoutineClass, Vec<Ident>),
 }
 
 /// A kind of object that privileges can be given on collectively.
@@ -105,7 +109,6 @@ pub enum DefaultClass {
     Functions,
 }
 
-/// Functions are the only routines there are.
 const CLASSES: &[(&str, DefaultClass)] = &[
     ("tables", DefaultClass::Tables),
     ("sequences", DefaultClass::Sequences),
@@ -116,7 +119,8 @@ const CLASSES: &[(&str, DefaultClass)] = &[
 impl Reader<'_, '_> {
     pub(super) fn grant(&mut self) -> Parse<Ddl> {
         let mut action = self.grant_verb()?;
-        let privileges = self.privilege_list()?;
+        let mut on_columns = Vec::new();
+        let privileges = self.privilege_list(&mut on_columns)?;
         if !self.eat("on") {
             let PrivilegeList::Named(roles) = privileges else {
                 return self.unexpected();
@@ -138,6 +142,7 @@ impl Reader<'_, '_> {
         Ok(Ddl::Grant(Grant {
             action,
             privileges,
+            on_columns,
             target,
             grantees,
             cascade: self.cascade(),
@@ -156,7 +161,15 @@ impl Reader<'_, '_> {
             }
         }
         let mut action = self.grant_verb()?;
-        let privileges = self.privilege_list()?;
+        let mut on_columns = Vec::new();
+        let privileges = self.privilege_list(&mut on_columns)?;
+        if !on_columns.is_empty() {
+            return Err(crate::SqlError::new(
+                crate::SqlState::INVALID_GRANT_OPERATION,
+                "default privileges cannot be set for columns",
+            )
+            .into());
+        }
         self.expect("on")?;
         self.refuse(&[
             ("types", "ALTER DEFAULT PRIVILEGES ON TYPES"),
@@ -185,22 +198,36 @@ impl Reader<'_, '_> {
         ])
     }
 
-    fn privilege_list(&mut self) -> Parse<PrivilegeList> {
+    /// Returns the privileges without a list of columns, and adds the others to `on_columns`.
+    fn privilege_list(&mut self, on_columns: &mut Vec<(PrivilegeList, Vec<Ident>)>) -> Parse<PrivilegeList> {
         self.refuse(&[("alter system", "privilege ALTER SYSTEM")])?;
-        let privileges = match self.eat("all privileges") || self.eat("all") {
-            true => PrivilegeList::All,
-            false => PrivilegeList::Named(self.list(Self::ident)?),
-        };
-        if *self.peek(0) == Token::LParen {
-            let error = SqlError::unsupported("a privilege on columns");
-            return Err(error.hint("Grant it on the table, or on a view.").into());
+        if self.eat("all privileges") || self.eat("all") {
+            let columns = self.optional_list(Self::ident)?;
+            if columns.is_empty() {
+                return Ok(PrivilegeList::All);
+            }
+            on_columns.push((PrivilegeList::All, columns));
+            return Ok(PrivilegeList::Named(Vec::new()));
         }
-        Ok(privileges)
+        let mut whole = Vec::new();
+        for (name, columns) in self.list(|reader| Ok((reader.ident()?, reader.optional_list(Self::ident)?)))? {
+            match columns.is_empty() {
+                true => whole.push(name),
+                false => on_columns.push((PrivilegeList::Named(vec![name]), columns)),
+            }
+        }
+        Ok(PrivilegeList::Named(whole))
     }
 
     fn grant_target(&mut self) -> Parse<GrantTarget> {
         if self.eat("all") {
-            self.refuse(&[("procedures", "a privilege ON ALL PROCEDURES")])?;
+            let classes = [
+                ("procedures in schema", RoutineClass::Procedure),
+                ("functions in schema", RoutineClass::Function),
+            ];
+            if let Some(class) = self.choose(&classes) {
+                return Ok(GrantTarget::RoutinesInSchemas(class, self.list(Self::ident)?));
+            }
             let class = self.expect_one(CLASSES)?;
             self.expect("in schema")?;
             return Ok(GrantTarget::AllInSchemas(class, self.list(Self::ident)?));
@@ -212,8 +239,8 @@ impl Reader<'_, '_> {
             GrantTarget::Tables(self.list(Self::name)?)
         } else if self.eat("sequence") {
             GrantTarget::Sequences(self.list(Self::name)?)
-        } else if self.eat("function") || self.eat("routine") {
-            GrantTarget::Functions(self.list(Self::function_name)?)
+        } else if let Some(class) = self.choose(ROUTINE_CLASSES) {
+            GrantTarget::Functions(self.list(|reader| reader.function_name(class))?)
         } else if self.eat("schema") {
             GrantTarget::Schemas(self.list(Self::ident)?)
         } else if self.eat("database") {

@@ -187,19 +187,7 @@ impl Reader<'_, '_> {
     /// and sqlparser get a copy of the tokens up to the end of the current list item.
     pub(super) fn embedded<T>(&mut self, read: impl FnOnce(&mut Parser<'_>) -> Parse<T>) -> Parse<T> {
         let start = self.parser.index();
-        let mut tokens = Vec::new();
-        let mut depth = 0usize;
-        loop {
-            let token = self.parser.token_at(start + tokens.len());
-            match token.token {
-                Token::EOF => break,
-                Token::Comma | Token::RParen | Token::RBracket if depth == 0 => break,
-                Token::LParen | Token::LBracket => depth += 1,
-                Token::RParen | Token::RBracket => depth -= 1,
-                _ => {}
-            }
-            tokens.push(token.clone());
-        }
+        let tokens = self.peek_item();
         let end = start + tokens.len();
         let mut parser = crate::query_parser(self.dialect, tokens)?;
         let value = read(&mut parser)?;
@@ -208,6 +196,29 @@ impl Reader<'_, '_> {
             self.parser.advance_token();
         }
         Ok(value)
+    }
+
+    /// The tokens up to the end of the current list item.
+    fn peek_item(&self) -> Vec<TokenWithSpan> {
+        let (start, mut tokens, mut depth) = (self.parser.index(), Vec::new(), 0usize);
+        loop {
+            let token = self.parser.token_at(start + tokens.len());
+            match token.token {
+                Token::EOF => return tokens,
+                Token::Comma | Token::RParen | Token::RBracket if depth == 0 => return tokens,
+                Token::LParen | Token::LBracket => depth += 1,
+                Token::RParen | Token::RBracket => depth -= 1,
+                _ => {}
+            }
+            tokens.push(token.clone());
+        }
+    }
+
+    /// Consumes them.
+    pub(super) fn item_tokens(&mut self) -> Vec<TokenWithSpan> {
+        let tokens = self.peek_item();
+        tokens.iter().for_each(|_| self.parser.advance_token());
+        tokens
     }
 
     pub(super) fn data_type(&mut self) -> Parse<DataType> {

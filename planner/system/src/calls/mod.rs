@@ -14,10 +14,10 @@ use super::schema::part_oid;
 use super::signature::{self, Described};
 use super::{deparse, expression, partition, properties, query};
 use crate::bind::{Binder, Purpose};
-use crate::catalog::{Catalog, Index, Relation, RelationKind, RoutineBody, Schema, UserTypeKind, acl};
+use crate::builder::maybe;
+use crate::catalog::{Catalog, Index, Relation, RelationKind, Schema, UserTypeKind, acl};
 use crate::eval::SessionView;
 use crate::functions;
-use crate::stored;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -47,6 +47,13 @@ impl Calls<'_> {
             "pg_get_function_identity_arguments" => Ok(self.function_text(args, |function, catalog, session| {
                 function.arguments(catalog, session, false)
             })),
+            "pg_get_function_result"
+                if number(args, 0)
+                    .and_then(|id| self.catalog.routines.get(&id))
+                    .is_some_and(|routine| routine.traits.is_procedure) =>
+            {
+                Ok(Datum::Null)
+            }
             "pg_get_function_result" => {
                 Ok(self.function_text(args, |function, catalog, session| function.result(catalog, session)))
             }
@@ -78,7 +85,17 @@ impl Calls<'_> {
                 .map_or(Datum::Null, |relation| Datum::Oid(relation.id))),
             "pg_relation_is_updatable" => Ok(self.updatable_events(args)),
             "pg_column_is_updatable" => Ok(self.is_column_updatable(args)),
-            "pg_relation_is_publishable" | "row_security_active" => Ok(Datum::Bool(false)),
+            "pg_relation_is_publishable" => Ok(Datum::Bool(false)),
+            "row_security_active" => self.named_relation(args, 0).map(|table| {
+                Datum::Bool(
+                    table.is_some_and(|table| self.catalog.has_row_security(self.session.current_user_oid(), table)),
+                )
+            }),
+            "pg_get_triggerdef" => {
+                Ok(maybe(number(args, 0).and_then(|id| {
+                    super::triggers::definition(self.catalog, self.session, id, flag(args, 1))
+                })))
+            }
             "pg_get_replica_identity_index" => Ok(self.primary_index(args)),
             "pg_index_has_property" => Ok(self
                 .index_at(args)
@@ -100,9 +117,8 @@ impl Calls<'_> {
                 self.session,
                 number(args, 0),
             )),
-            // There are no rules, triggers and statistics objects to describe.
+            // There are no rules and statistics objects to describe.
             "pg_get_ruledef"
-            | "pg_get_triggerdef"
             | "pg_get_statisticsobjdef"
             | "pg_get_statisticsobjdef_columns"
             | "pg_get_statisticsobjdef_expressions" => Ok(Datum::Null),
@@ -139,16 +155,10 @@ impl Calls<'_> {
         })
     }
 
-    /// `RETURN …` of a function that was written so.
+    /// The body without quotes of a function that was written so.
     fn function_body(&self, args: &[Datum]) -> Datum {
         let routine = number(args, 0).and_then(|id| self.catalog.routines.get(&id));
-        match routine.map(|routine| &routine.body) {
-            Some(RoutineBody::Return(expression)) => Datum::text(format!(
-                "RETURN {}",
-                stored::text_sql(self.catalog, self.session, expression)
-            )),
-            Some(RoutineBody::Statements(_)) | None => Datum::Null,
-        }
+        maybe(routine.and_then(|routine| signature::sql_body(self.catalog, self.session, routine)))
     }
 
     fn argument_default(&self, args: &[Datum]) -> Datum {
@@ -367,13 +377,34 @@ impl Calls<'_> {
                 .vector_comment
                 .as_ref()
         };
+        let of_part = || {
+            self.catalog.relations.values().find_map(|table| {
+                let trigger = table
+                    .triggers
+                    .own
+                    .iter()
+                    .find(|own| own.id == id && in_class("pg_trigger"))
+                    .map(|own| &own.comment);
+                trigger
+                    .or_else(|| {
+                        table
+                            .row_security
+                            .policies
+                            .iter()
+                            .find(|own| own.id == id && in_class("pg_policy"))
+                            .map(|own| &own.comment)
+                    })?
+                    .as_ref()
+            })
+        };
         let found = None
             .or_else(|| of_extension().filter(|_| in_class("pg_extension")))
             .or_else(|| of_routine().filter(|_| in_class("pg_proc")))
             .or_else(|| of_type().filter(|_| in_class("pg_type")))
             .or_else(|| of_relation().filter(|_| in_class("pg_class")))
             .or_else(|| of_schema().filter(|_| in_class("pg_namespace")))
-            .or_else(|| of_constraint().filter(|_| in_class("pg_constraint")));
+            .or_else(|| of_constraint().filter(|_| in_class("pg_constraint")))
+            .or_else(|| (in_class("pg_trigger") || in_class("pg_policy")).then(of_part)?);
         found.map_or(Datum::Null, |comment| Datum::text(comment.as_str()))
     }
 

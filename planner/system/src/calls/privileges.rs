@@ -4,7 +4,7 @@ use storage::Datum;
 
 use super::{Calls, number, text};
 use crate::builder::access;
-use crate::catalog::{Acl, Database, ObjectClass, RelationKind, Schema, acl};
+use crate::catalog::{Acl, Column, Database, ObjectClass, Relation, RelationKind, Schema, acl};
 use crate::signature::Described;
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState};
@@ -65,7 +65,7 @@ impl Calls<'_> {
         access(self.catalog, list.as_ref())
     }
 
-    /// `has_table_privilege([user,] table, privileges)` and its kin. Columns have the privileges of their table.
+    /// `has_table_privilege([user,] table, privileges)` and its kin.
     pub(super) fn has_privilege(&self, function: &str, args: &[Datum]) -> SqlResult<Datum> {
         let object_count = if function == "has_column_privilege" { 2 } else { 1 };
         let at = args.len().saturating_sub(object_count + 1);
@@ -86,6 +86,14 @@ impl Calls<'_> {
                     return Ok(Datum::Bool(
                         wanted.0 & acl::SELECT != 0 || self.catalog.is_superuser(role),
                     ));
+                }
+                if let (Some(table), Some(role), "column" | "any_column") = (relation, role, kind) {
+                    return self.has_column_privilege(
+                        table,
+                        role,
+                        (kind == "column").then(|| &args[at + 1]),
+                        wanted(args)?,
+                    );
                 }
                 relation.map(|relation| relation.guarded())
             }
@@ -125,6 +133,41 @@ impl Calls<'_> {
             }
             _ => Datum::Null,
         })
+    }
+
+    /// Whether a role has privileges on a column, or on any; NULL for a number that is no column's.
+    fn has_column_privilege(
+        &self,
+        table: &Relation,
+        role: u32,
+        column: Option<&Datum>,
+        (wanted, grantable): (acl::Privileges, acl::Privileges),
+    ) -> SqlResult<Datum> {
+        let is_meant = |(at, own): &(u16, &Column)| match column {
+            Some(Datum::Text(name)) => own.name == **name,
+            Some(Datum::Int2(number)) => i32::from(*at) + 1 == i32::from(*number),
+            _ => true,
+        };
+        let meant: Vec<u16> = table.live_columns().filter(is_meant).map(|(at, _)| at).collect();
+        match column {
+            Some(Datum::Text(name)) if meant.is_empty() => {
+                return Err(SqlError::new(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!("column \"{name}\" of relation \"{}\" does not exist", table.name),
+                ));
+            }
+            Some(Datum::Int2(0..)) if meant.is_empty() => return Ok(Datum::Null),
+            _ => {}
+        }
+        let lists = meant
+            .into_iter()
+            .filter_map(|at| table.guarded_column(at))
+            .chain([table.guarded()]);
+        Ok(Datum::Bool(
+            lists
+                .map(|object| self.catalog.privileges(role, object))
+                .any(|(has, grants)| has & wanted != 0 || grants & grantable != 0),
+        ))
     }
 
     fn schema_at(&self, args: &[Datum], position: usize) -> SqlResult<Option<&Schema>> {

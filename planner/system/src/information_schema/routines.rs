@@ -5,7 +5,7 @@ use storage::Datum;
 use super::data_types::{named, names};
 use super::{Values, database, yes_no};
 use crate::builder::{Builder, maybe, text};
-use crate::catalog::{ArgMode, Routine, RoutineBody, acl};
+use crate::catalog::{ArgMode, Routine, acl};
 use crate::routines::own_routines;
 use crate::schema::schema_name;
 use crate::{SystemContext, expression};
@@ -40,30 +40,37 @@ fn specific(context: &SystemContext<'_>, routine: &Routine) -> Values {
 pub(super) fn routines(rows: &mut Builder, context: &SystemContext<'_>) {
     for routine in usable_routines(context) {
         let [standard, type_schema, type_name] = names(context, routine.returns.oid);
-        let body = match &routine.body {
-            RoutineBody::Statements(body) => body.as_str(),
-            RoutineBody::Return(_) => "",
-        };
+        let (body, language) = (routine.source(), routine.language().to_uppercase());
         rows.row(specific(context, routine).into_iter().chain([
             ("routine_catalog", database(context)),
             ("routine_schema", schema_name(context, routine.schema)),
             ("routine_name", text(&routine.name)),
-            ("routine_type", text("FUNCTION")),
+            (
+                "routine_type",
+                maybe(routine.aggregate().is_none().then(|| routine.word().to_uppercase())),
+            ),
             ("data_type", standard),
             ("type_udt_catalog", database(context)),
             ("type_udt_schema", type_schema),
             ("type_udt_name", type_name),
             ("dtd_identifier", text("0")),
-            ("routine_body", text("SQL")),
+            ("routine_body", text(if language == "SQL" { "SQL" } else { "EXTERNAL" })),
             ("routine_definition", maybe(is_owner(context, routine).then_some(body))),
-            ("external_language", text("SQL")),
+            ("external_language", text(language)),
             ("parameter_style", text("GENERAL")),
             ("is_deterministic", yes_no(routine.volatility == 'i')),
             ("sql_data_access", text("MODIFIES")),
             ("is_null_call", yes_no(routine.strict)),
             ("schema_level_routine", text("YES")),
             ("max_dynamic_result_sets", Datum::Int4(0)),
-            ("security_type", text("INVOKER")),
+            (
+                "security_type",
+                text(if routine.traits.is_definer {
+                    "DEFINER"
+                } else {
+                    "INVOKER"
+                }),
+            ),
             ("is_udt_dependent", text("NO")),
         ]));
     }

@@ -47,6 +47,11 @@ pub const fn domain_check(body: ScalarBody) -> Function {
     function
 }
 
+/// A test that the binder puts into a statement. `number` tells it from others; no user can call it by name.
+pub const fn internal(number: u32, name: &'static str, body: ScalarBody) -> Function {
+    scalar(number, name, &[], crate::oid::BOOL, body).lenient().stable()
+}
+
 /// A strict, immutable set-returning function.
 pub const fn set(oid: u32, name: &'static str, args: &'static [u32], returns: u32, body: SetBody) -> Function {
     let mut function = row(oid, name, args, returns, Body::Set(body));

@@ -13,7 +13,7 @@ mod registry;
 
 pub use casts::{Cast, CastContext, CastMethod};
 pub use convert::convert;
-pub use define::domain_check;
+pub use define::{domain_check, internal};
 pub use definition::*;
 pub use operator::Operator;
 pub use registry::{

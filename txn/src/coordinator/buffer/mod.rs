@@ -543,6 +543,12 @@ impl Buffer {
         shards
     }
 
+    /// The newest command that has written a row, or 0.
+    pub(crate) fn last_command(&self, table: TableId, key: &Key) -> Result<CommandNumber, TxnError> {
+        let writes = self.writes(&(table, key.clone()))?;
+        Ok(writes.iter().map(|write| write.command).max().unwrap_or(0))
+    }
+
     /// Whether it wrote anything to the row, visible or not.
     pub(crate) fn has_row(&self, table: TableId, key: &Key) -> Result<bool, TxnError> {
         let key = (table, key.clone());

@@ -171,7 +171,8 @@ impl Binder<'_> {
             None | Some(PG_CATALOG) => functions::by_name(name),
             Some(_) => &[],
         };
-        let is_aggregate = kinds.iter().any(|candidate| candidate.kind == FunctionKind::Aggregate);
+        let is_aggregate = kinds.iter().any(|candidate| candidate.kind == FunctionKind::Aggregate)
+            || (kinds.is_empty() && self.is_users_aggregate(name, function));
         let is_window = kinds.iter().any(|candidate| candidate.kind == FunctionKind::Window);
         if is_aggregate && function.over.is_none() && !(is_window && function.within_group.is_empty()) {
             return self.bind_aggregate(name, function, position);
@@ -232,6 +233,9 @@ impl Binder<'_> {
                     )),
                 }
             }
+            FunctionChoice::Function { function: chosen, .. } if chosen.kind == FunctionKind::Aggregate => {
+                self.bind_aggregate(name, function, position)
+            }
             FunctionChoice::Function { function, args, ty } if function.kind == FunctionKind::Set => {
                 self.bind_set_call(function, args, ty, position)
             }
@@ -241,6 +245,27 @@ impl Binder<'_> {
                 position,
             })),
         }
+    }
+
+    /// Whether a call names an aggregate that a user defined.
+    fn is_users_aggregate(&self, name: &str, call: &sql::Function) -> bool {
+        if self.catalog.routines.is_empty() {
+            return false;
+        }
+        let found = match crate::stored::routine_of(&call.name) {
+            Some(id) => Vec::from_iter(self.catalog.routine_function(id)),
+            None => self
+                .catalog
+                .routines_named(self.session, call_schema(call).as_deref(), name),
+        };
+        let count = match &call.args {
+            FunctionArguments::List(list) => list.args.len(),
+            _ => 0,
+        };
+        let has_plain = found
+            .iter()
+            .any(|function| function.kind != FunctionKind::Aggregate && function.args.len() == count);
+        !has_plain && found.iter().any(|function| function.kind == FunctionKind::Aggregate)
     }
 
     /// 42809 for DISTINCT, ORDER BY, FILTER and WITHIN GROUP on what is no aggregate.

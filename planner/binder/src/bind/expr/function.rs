@@ -64,6 +64,7 @@ impl Binder<'_> {
         position: Option<u32>,
         wanted: impl Fn(&Function) -> bool,
     ) -> SqlResult<FunctionChoice> {
+        let is_call = std::mem::take(&mut self.expects_procedure);
         let inputs: Vec<u32> = call.args.iter().map(|arg| arg.ty.oid).collect();
         if let Some(schema) = call
             .schema
@@ -94,19 +95,25 @@ impl Binder<'_> {
             }
         };
         if let Ok(candidate) = &chosen
+            && !self.is_inspected
             && let Some(routine) = self.catalog.routines.get(&candidate.target.function.oid)
             && !self
                 .catalog
                 .may(self.session.current_user_oid(), routine.guarded(), acl::EXECUTE)
         {
-            return Err(acl::denied("function", &routine.name));
+            return Err(acl::denied(routine.word(), &routine.name));
         }
         match chosen {
+            Ok(candidate) if self.is_procedure(candidate.target.function) != is_call => {
+                Err(crate::bind::procedure::wrong_kind(&self.call_signature(name, &call), is_call).at(position))
+            }
             Ok(candidate) => {
                 self.mean_call(open, Some(candidate.target.function));
                 self.convert_arguments(candidate, call, position)
             }
-            Err(no) => Err(self.no_function(name, &call, no, position)),
+            Err(no) => Err(self
+                .no_function(name, &call, no, if is_call { "procedure" } else { "function" })
+                .at(position)),
         }
     }
 
@@ -218,6 +225,25 @@ impl Binder<'_> {
             }
         };
         let mut ty = result_type(function, returns);
+        if let Some(routine) = self
+            .catalog
+            .routines
+            .get(&function.oid)
+            .filter(|_| returns == oid::RECORD && !function.columns.is_empty())
+        {
+            let given = routine
+                .call_args()
+                .zip(&args)
+                .filter(|(declared, _)| declared.mode.is_input());
+            let inputs: Vec<Type> = given.map(|(_, arg)| arg.ty).collect();
+            ty = record_type(
+                routine
+                    .columns()
+                    .into_iter()
+                    .map(|(name, ty)| (name, routine.concrete(ty, &inputs)))
+                    .collect(),
+            );
+        }
         if matches!(ty.oid, oid::RECORD | oid::RECORD_ARRAY) && function.returns != oid::RECORD {
             // array_agg and its like keep the names of an anonymous record's fields.
             let shaped = actual
@@ -278,7 +304,8 @@ impl Binder<'_> {
         Ok(coerce::literal(datum, ty))
     }
 
-    fn no_function(&self, name: &str, call: &CallArgs, no: NoChoice, position: Option<u32>) -> SqlError {
+    /// `f(integer, b => text)`
+    fn call_signature(&self, name: &str, call: &CallArgs) -> String {
         let positional = call.args.len() - call.names.len();
         let shown: Vec<String> = call
             .args
@@ -293,25 +320,75 @@ impl Binder<'_> {
             })
             .collect();
         let schema = call.schema.as_deref().filter(|schema| *schema != PG_CATALOG);
-        let is_known = !self.functions_named(name, schema).is_empty();
-        if let Some(error) = functions::lacking::of_function(name).filter(|_| schema.is_none() && !is_known) {
-            return error.at(position);
-        }
         let schema = schema.map_or_else(String::new, |schema| format!("{schema}."));
-        let signature = format!("{schema}{name}({})", shown.join(", "));
+        format!("{schema}{name}({})", shown.join(", "))
+    }
+
+    fn no_function(&self, name: &str, call: &CallArgs, no: NoChoice, word: &str) -> SqlError {
+        let is_built_in = call.schema.as_deref().is_none_or(|schema| schema == PG_CATALOG);
+        if let Some(error) =
+            functions::lacking::of_function(name).filter(|_| is_built_in && self.functions_named(name, None).is_empty())
+        {
+            return error;
+        }
+        let signature = self.call_signature(name, call);
+        let casts = "You might need to add explicit type casts.";
         match no {
             NoChoice::Missing => SqlError::new(
                 SqlState::UNDEFINED_FUNCTION,
-                format!("function {signature} does not exist"),
+                format!("{word} {signature} does not exist"),
             )
-            .hint("No function matches the given name and argument types. You might need to add explicit type casts."),
+            .hint(format!("No {word} matches the given name and argument types. {casts}")),
             NoChoice::Ambiguous => SqlError::new(
                 SqlState::AMBIGUOUS_FUNCTION,
-                format!("function {signature} is not unique"),
+                format!("{word} {signature} is not unique"),
             )
-            .hint("Could not choose a best candidate function. You might need to add explicit type casts."),
+            .hint(format!("Could not choose a best candidate {word}. {casts}")),
         }
-        .at(position)
+    }
+
+    /// The function that a name means for arguments of these types, and its result: a part of CREATE AGGREGATE or CREATE TRIGGER.
+    ///
+    /// # Errors
+    /// 42883 unless one takes them without a conversion at run time.
+    pub fn support_function(
+        &mut self,
+        schema: Option<&str>,
+        name: &str,
+        types: &[Type],
+    ) -> SqlResult<(&'static Function, Type)> {
+        let inputs: Vec<u32> = types.iter().map(|ty| ty.oid).collect();
+        let functions = self.functions_named(name, schema);
+        if let Some(exact) = functions.iter().find(|function| function.args == inputs) {
+            return Ok((exact, Type::new(exact.returns)));
+        }
+        let args = types
+            .iter()
+            .map(|ty| Expr {
+                kind: ExprKind::Placeholder,
+                ty: *ty,
+                position: None,
+            })
+            .collect();
+        let call = CallArgs {
+            args,
+            names: vec![],
+            variadic: false,
+            schema: schema.map(str::to_owned),
+            routine: None,
+        };
+        let missing = SqlError::new(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("function {} does not exist", self.call_signature(name, &call)),
+        );
+        match self.resolve_function(name, call, None, |function| function.kind == FunctionKind::Scalar) {
+            Ok(FunctionChoice::Function { function, args, ty })
+                if args.iter().all(|arg| matches!(arg.kind, ExprKind::Placeholder)) =>
+            {
+                Ok((function, ty))
+            }
+            _ => Err(missing),
+        }
     }
 
     /// Calls a scalar function of the catalog by name.

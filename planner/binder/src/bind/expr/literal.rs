@@ -52,11 +52,19 @@ impl Binder<'_> {
     }
 
     fn bind_parameter(&mut self, name: &str, position: Option<u32>) -> SqlResult<Expr> {
+        if let Some(variable) = self.variable(&[name], position)? {
+            return Ok(variable);
+        }
         let number = name
             .strip_prefix('$')
             .and_then(|digits| digits.parse::<usize>().ok())
             .unwrap_or(0);
-        if number == 0 || number > usize::from(u16::MAX) {
+        let given = self
+            .variables
+            .as_ref()
+            .filter(|_| !self.source.is_hidden())
+            .map(|variables| variables.parameter_count);
+        if number == 0 || number > given.unwrap_or(usize::from(u16::MAX)) {
             return Err(
                 SqlError::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter {name}")).at(position),
             );

@@ -234,7 +234,11 @@ impl Binder<'_> {
         match self.find_relation(schema, &name.value, position)? {
             Some(found) => self.whole_row(found, position),
             None => {
-                let argument = self.composite_argument(schema, &name.value, position);
+                let words: Vec<&str> = schema.into_iter().chain([name.value.as_str()]).collect();
+                let variable = self
+                    .variable(&words, position)?
+                    .filter(|row| crate::types::is_row(row.ty.oid));
+                let argument = variable.or_else(|| self.composite_argument(schema, &name.value, position));
                 argument.ok_or_else(|| self.missing_relation(schema, &name.value, position))
             }
         }

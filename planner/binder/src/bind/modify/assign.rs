@@ -62,6 +62,7 @@ impl Binder<'_> {
                         format!("multiple assignments to same column \"{}\"", place.name),
                     ));
                 }
+                self.note_written(target, &place.name, crate::catalog::acl::UPDATE);
                 let column = place.position;
                 let base = known.map(|index| bound.swap_remove(index).value);
                 if !whole && !subscripted.contains(&column) {
@@ -192,31 +193,35 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error in SET"));
         };
         let (position, column) = self.target_column(target, ident)?;
-        let mut steps = Vec::new();
-        for part in parts {
-            match part {
-                ObjectNamePart::Function(function) if Marker::Subscript.is(&function.name) => {
-                    steps.push(read_step(&function.args)?);
-                }
-                ObjectNamePart::Identifier(field) => {
-                    if steps.iter().any(|step| !matches!(step, Step::Field(_))) {
-                        return Err(SqlError::unsupported("assignment to a field of an array's element")
-                            .at(self.at(ident.span)));
-                    }
-                    steps.push(Step::Field(field));
-                }
-                ObjectNamePart::Function(_) => {
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error in SET"));
-                }
-            }
-        }
         Ok(Place {
             position,
             name: column.name.clone(),
             ty: column.ty,
-            steps,
+            steps: read_steps(parts)?,
             at: self.at(ident.span),
         })
+    }
+
+    /// The new value of a variable, `base`, when a part of it is assigned.
+    pub(in crate::bind) fn assign_to_variable(&mut self, base: Expr, assignment: &sql::Assignment) -> SqlResult<Expr> {
+        let AssignmentTarget::ColumnName(name) = &assignment.target else {
+            unreachable!("compiled with a name")
+        };
+        let mut parts = name.0.iter();
+        let name = parts
+            .next()
+            .and_then(ObjectNamePart::as_ident)
+            .map(|ident| ident.value.clone())
+            .unwrap_or_default();
+        let place = Place {
+            position: 0,
+            name,
+            ty: base.ty,
+            steps: read_steps(parts)?,
+            at: None,
+        };
+        let value = self.bind_in(Context::UpdateSource, &assignment.value)?;
+        self.assign_part(base, &place, value)
     }
 
     fn bind_assignment(
@@ -323,8 +328,40 @@ impl Binder<'_> {
         })
     }
 
+    /// An array in which a field of an element is assigned; `field` is the number of subscripts before it.
+    fn assign_within_element(&mut self, base: Expr, place: &Place<'_>, field: usize, value: Expr) -> SqlResult<Expr> {
+        let (subscripts, rest) = place.steps.split_at(field);
+        let written = subscripts.iter().map(|step| match step {
+            Step::Index(index) => Ok(sql::Subscript::Index {
+                index: (*index).clone(),
+            }),
+            _ => Err(SqlError::unsupported("assignment to a field of a slice").at(place.at)),
+        });
+        let written: Vec<sql::Subscript> = written.collect::<SqlResult<_>>()?;
+        let element = self.bind_subscripts(base.clone(), &written.iter().collect::<Vec<_>>())?;
+        let inner = Place {
+            name: place.name.clone(),
+            ty: element.ty,
+            steps: rest.to_vec(),
+            ..*place
+        };
+        let element = self.assign_part(element, &inner, value)?;
+        self.assign_part(
+            base,
+            &Place {
+                name: inner.name,
+                steps: subscripts.to_vec(),
+                ..*place
+            },
+            element,
+        )
+    }
+
     /// The column's new value when one part of it is assigned.
     pub(super) fn assign_part(&mut self, base: Expr, place: &Place<'_>, value: Expr) -> SqlResult<Expr> {
+        if let Some(field @ 1..) = place.steps.iter().position(|step| matches!(step, Step::Field(_))) {
+            return self.assign_within_element(base, place, field, value);
+        }
         let mismatch = |binder: &Self, wanted: Type, found: Type| {
             SqlError::new(
                 SqlState::DATATYPE_MISMATCH,
@@ -479,4 +516,14 @@ fn read_step(args: &[sql::FunctionArg]) -> SqlResult<Step<'_>> {
         [low, high] => Ok(Step::Slice(*low, *high)),
         _ => Err(malformed()),
     }
+}
+
+/// The subscripts and fields after the name of a target.
+fn read_steps<'a>(parts: impl Iterator<Item = &'a ObjectNamePart>) -> SqlResult<Vec<Step<'a>>> {
+    let step = |part: &'a ObjectNamePart| match part {
+        ObjectNamePart::Function(function) if Marker::Subscript.is(&function.name) => read_step(&function.args),
+        ObjectNamePart::Identifier(field) => Ok(Step::Field(field)),
+        ObjectNamePart::Function(_) => Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error in SET")),
+    };
+    parts.map(step).collect()
 }

@@ -69,7 +69,7 @@ impl Binder<'_> {
             .new_column_of(Some(&target.alias), "xmax", Type::new(oid::XID), (0, 0))
             .id;
         row.item.xmax = Some(xmax);
-        let on_conflict = match &insert.on {
+        let mut on_conflict = match &insert.on {
             None => None,
             Some(sql::OnInsert::OnConflict(conflict)) => {
                 if matches!(conflict.action, sql::OnConflictAction::DoUpdate(_)) {
@@ -95,8 +95,15 @@ impl Binder<'_> {
         hidden.insert(0, row.item);
         self.scope().items = hidden;
         let mut returning = self.bind_returning(insert.returning.as_ref())?;
-        let (check_options, demanded) = self.check_options(&target, row.quals);
+        let (mut check_options, demanded) = self.check_options(&target, row.quals);
         returning.extend(demanded);
+        let reads = on_conflict
+            .as_ref()
+            .is_some_and(|conflict| !conflict.arbiters.is_empty())
+            || self.reads_target();
+        if let Some(demand) = self.secure_insert(&target, (&row.ids, xmax), on_conflict.as_mut(), reads)? {
+            self.add_demand((&mut check_options, &mut returning), &target, demand);
+        }
         let kind = ModifyKind::Insert {
             source: query,
             targets,
@@ -211,6 +218,9 @@ impl Binder<'_> {
         }
         columns.truncate(width);
         unite_parts(columns);
+        columns
+            .iter()
+            .for_each(|column| self.note_written(target, &column.name, acl::INSERT));
         let dropped = self.check_generated(target, columns, |index| given[index], overriding)?;
         let outputs: Vec<OutputColumn> = columns
             .iter()
@@ -267,6 +277,9 @@ impl Binder<'_> {
         for (value, column) in values.into_iter().zip(columns.iter()) {
             projected.push((self.new_column(&column.name, column.ty), value));
         }
+        columns
+            .iter()
+            .for_each(|column| self.note_written(target, &column.name, acl::INSERT));
         let dropped = self.check_generated(target, columns, |_| true, overriding)?;
         let unchanged = projected
             .iter()

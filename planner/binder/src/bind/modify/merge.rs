@@ -35,6 +35,9 @@ impl Binder<'_> {
         check_reachable(&merge.clauses)?;
         let (name, alias) = named_table(&merge.table)?;
         let target = self.modify_target(name, alias.map(|alias| &alias.name), "MERGE")?;
+        if self.target_policy_role(&target)?.is_some() {
+            return Err(SqlError::unsupported("MERGE into a table with row-level security"));
+        }
         if source_name(&merge.source) == Some(&*target.alias) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_ALIAS,

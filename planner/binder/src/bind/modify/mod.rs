@@ -6,6 +6,7 @@ mod delete;
 mod implication;
 mod insert;
 mod merge;
+mod security;
 mod through;
 mod update;
 
@@ -115,6 +116,7 @@ impl Binder<'_> {
                 ));
             }
             RelationKind::Table => {}
+            RelationKind::View if through::is_taken_by_trigger(&table, verb) => {}
             RelationKind::View => {
                 let mut target = self.with_scope(|binder| binder.view_target(&table, verb))?;
                 if let Some(alias) = alias {

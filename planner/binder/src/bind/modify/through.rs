@@ -24,13 +24,13 @@ use crate::bind::permission::Need;
 use crate::bind::position::Source;
 use crate::bind::scope::{Item, ItemColumn};
 use crate::bound::{ColumnId, Expr, ExprKind, OutputColumn};
-use crate::catalog::{Relation, RelationKind, ViewCheck, acl};
+use crate::catalog::{Relation, RelationKind, TriggerEvent, ViewCheck, acl};
 use crate::functions::{self, FunctionKind};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// A view between the named relation and the table.
 pub(in crate::bind) struct Layer {
-    view: Arc<Relation>,
+    pub(super) view: Arc<Relation>,
     select: sql::Select,
     alias: Option<sql::TableAlias>,
     /// What it selects from.
@@ -74,7 +74,7 @@ impl Binder<'_> {
     /// 55000 for a view that cannot be written through.
     pub(super) fn view_target(&mut self, view: &Arc<Relation>, verb: &'static str) -> SqlResult<Target> {
         let refused = |refusal: Refusal| not_updatable(&refusal.view, verb, refusal.reason);
-        let (layers, table, is_only) = self.layers_of(view)?.map_err(refused)?;
+        let (layers, table, is_only) = self.layers_of(view, verb)?.map_err(refused)?;
         let mut target = Target {
             alias: view.name.as_str().into(),
             aliased: false,
@@ -114,7 +114,7 @@ impl Binder<'_> {
 
     /// Whether a view can be written through: not at all (why), or which of its columns can be written.
     pub fn updatability(&mut self, view: &Arc<Relation>) -> SqlResult<Result<Vec<bool>, &'static str>> {
-        let (layers, table, is_only) = match self.layers_of(view)? {
+        let (layers, table, is_only) = match self.layers_of(view, "")? {
             Ok(found) => found,
             Err(refusal) => return Ok(Err(refusal.reason)),
         };
@@ -139,7 +139,11 @@ impl Binder<'_> {
 
     /// The views from a view to the table behind it, and whether only that table is meant.
     #[allow(clippy::type_complexity, reason = "a triple that its two callers take apart")]
-    fn layers_of(&mut self, view: &Arc<Relation>) -> SqlResult<Result<(Vec<Layer>, Arc<Relation>, bool), Refusal>> {
+    fn layers_of(
+        &mut self,
+        view: &Arc<Relation>,
+        verb: &str,
+    ) -> SqlResult<Result<(Vec<Layer>, Arc<Relation>, bool), Refusal>> {
         let mut layers: Vec<Layer> = Vec::new();
         let mut at = view.clone();
         loop {
@@ -192,6 +196,7 @@ impl Binder<'_> {
             });
             match from.kind {
                 RelationKind::Table => return Ok(Ok((layers, from, is_only))),
+                RelationKind::View if is_taken_by_trigger(&from, verb) => return Ok(Ok((layers, from, is_only))),
                 RelationKind::View => at = from,
                 RelationKind::System | RelationKind::Sequence | RelationKind::Composite => return refuse(SINGLE),
             }
@@ -199,7 +204,11 @@ impl Binder<'_> {
     }
 
     /// A row of a table under fresh ids.
-    pub(super) fn base_item(&mut self, table: &Arc<Relation>, name: &Arc<str>) -> (Item, Vec<(u16, ColumnId)>) {
+    pub(in crate::bind) fn base_item(
+        &mut self,
+        table: &Arc<Relation>,
+        name: &Arc<str>,
+    ) -> (Item, Vec<(u16, ColumnId)>) {
         let (mut ids, mut columns) = (Vec::new(), Vec::new());
         for (position, column) in table.live_columns() {
             let origin = (table.id, position as i16 + 1);
@@ -336,6 +345,12 @@ impl Binder<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether an INSTEAD OF trigger does what a statement asks of a view.
+pub(super) fn is_taken_by_trigger(view: &Relation, verb: &str) -> bool {
+    let mut events = [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete].into_iter();
+    events.any(|event| event.word() == verb && view.has_instead_trigger(event))
 }
 
 /// 0A000 for writing to a column of a view that is none of the table.

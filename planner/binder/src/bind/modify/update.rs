@@ -8,10 +8,15 @@ use super::through::Quals;
 use super::{Target, modify, named_table};
 use crate::bind::Binder;
 use crate::bind::context::Context;
+use crate::bind::policy::guarding;
 use crate::bind::scope::Item;
+use crate::bound::OutputColumn;
 use crate::bound::{ColumnId, Expr, ExprKind, JoinKind, Modify, ModifyKind, Rel};
-use crate::catalog::acl;
+use crate::catalog::{Relation, RelationKind, acl};
 use crate::{SqlError, SqlResult, SqlState, Type};
+
+/// Of the target in a source: its row key, its columns, and the OID of its table if it has several.
+type TargetIds = (ColumnId, Vec<(u16, ColumnId)>, Option<ColumnId>);
 
 /// The source of UPDATE or DELETE.
 pub(super) struct ChangeSource {
@@ -47,11 +52,17 @@ impl Binder<'_> {
         };
         let (scan, rel) = self.change_from(&mut target, from)?;
         let assignments = self.bind_assignments(&target, &update.assignments, &scan.1)?;
-        let source = self.change_where(&target, scan.0, rel, scan.1, update.selection.as_ref())?;
+        let mut source = self.change_where(&target, scan.0, rel, scan.1, update.selection.as_ref())?;
+        let reads = self.reads_target();
         let row = self.show_new_row(&target)?;
         let mut returning = self.bind_returning(update.returning.as_ref())?;
-        let (check_options, demanded) = self.check_options(&target, row.2);
+        let (mut check_options, demanded) = self.check_options(&target, row.2);
         returning.extend(demanded);
+        let reads = reads || self.reads_target();
+        self.secure_source(&target, &mut source, reads)?;
+        if let Some(demand) = self.secure_updated(&target, &row.0, reads)? {
+            self.add_demand((&mut check_options, &mut returning), &target, demand);
+        }
         let kind = ModifyKind::Update {
             source: source.rel,
             row_key: source.row_key,
@@ -67,29 +78,23 @@ impl Binder<'_> {
     }
 
     /// The target's scan joined with FROM or USING: the row key and old columns, and the relation.
-    #[allow(clippy::type_complexity, reason = "a pair of what the caller stores apart")]
     pub(super) fn change_from(
         &mut self,
         target: &mut Target,
         from: &[sql::TableWithJoins],
-    ) -> SqlResult<((ColumnId, Vec<(u16, ColumnId)>, Option<ColumnId>), Rel)> {
-        let (mut scan, mut item) = match target.layers.is_empty() {
-            true => self.make_scan(&target.table, &target.alias, target.aliased),
-            false => self.make_scan(&target.table, &target.table.name.as_str().into(), false),
-        };
-        scan.members = self.members_of(&target.table, target.is_only)?;
-        let source_oid = scan.table_oid.filter(|_| scan.members.is_some());
-        let row_key = scan.row_key.unwrap_or(ColumnId(0));
-        let old_columns = scan
-            .columns
-            .iter()
-            .map(|(column, position)| (*position, column.id))
-            .collect();
+    ) -> SqlResult<(TargetIds, Rel)> {
+        let (mut rel, mut item, (row_key, old_columns, source_oid)) = self.target_rows(target)?;
         if !target.layers.is_empty() {
-            let ids: Vec<(u16, ColumnId)> = scan.columns.iter().map(|(column, at)| (*at, column.id)).collect();
             let quals;
-            (item, quals, _) = self.show_through(target, item, &ids)?;
-            target.quals = quals.into_iter().map(|(_, qual)| qual).collect();
+            (item, quals, _) = self.show_through(target, item, &old_columns)?;
+            let guarded = |(view, qual): (Arc<Relation>, Expr)| {
+                if view.row_security.barrier == Some(true) {
+                    guarding(qual)
+                } else {
+                    qual
+                }
+            };
+            target.quals = quals.into_iter().map(guarded).collect();
         }
         // FROM cannot refer to the target, not even with LATERAL.
         item.lateral_only = true;
@@ -97,7 +102,7 @@ impl Binder<'_> {
         item.is_target = true;
         item.needs_if_read = self.needs_of_target(target, acl::SELECT);
         self.scope().items.push(item);
-        let mut rel = Rel::Scan(scan);
+
         if !from.is_empty() {
             let right = self.bind_from(from)?;
             rel = Rel::Join {
@@ -112,6 +117,48 @@ impl Binder<'_> {
         item.lateral_only = false;
         item.lateral_ok = true;
         Ok(((row_key, old_columns, source_oid), rel))
+    }
+
+    /// All rows of the target. A view with an INSTEAD OF trigger has the whole row in place of a key.
+    fn target_rows(&mut self, target: &Target) -> SqlResult<(Rel, Item, TargetIds)> {
+        let table = &target.table;
+        let (alias, aliased) = match target.layers.is_empty() {
+            true => (target.alias.clone(), target.aliased),
+            false => (table.name.as_str().into(), false),
+        };
+        let (mut scan, mut item) = self.make_scan(table, &alias, aliased);
+        let row_key = scan.row_key.expect("made with one");
+        let old_columns = scan.columns.iter().map(|(column, at)| (*at, column.id)).collect();
+        if table.kind != RelationKind::View {
+            scan.members = self.members_of(table, target.is_only)?;
+            let source_oid = scan.table_oid.filter(|_| scan.members.is_some());
+            return Ok((Rel::Scan(scan), item, (row_key, old_columns, source_oid)));
+        }
+        (item.row_key, item.table_oid) = (None, None);
+        let query = self.view_query(table)?;
+        let values: Vec<Expr> = query.columns.iter().map(crate::bind::expr_column).collect();
+        let whole = Expr {
+            kind: ExprKind::Row(values.clone()),
+            ty: item.row_type,
+            position: None,
+        };
+        let mut columns: Vec<_> = scan.columns.into_iter().map(|(column, _)| column).zip(values).collect();
+        columns.push((
+            OutputColumn {
+                id: row_key,
+                name: "wholerow".into(),
+                ty: whole.ty,
+            },
+            whole,
+        ));
+        Ok((
+            Rel::Project {
+                input: Box::new(query.rel),
+                columns,
+            },
+            item,
+            (row_key, old_columns, None),
+        ))
     }
 
     /// WHERE over the source.

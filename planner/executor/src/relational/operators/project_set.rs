@@ -75,7 +75,7 @@ impl SetCall {
         let types: Vec<Type> = self.args.iter().map(Program::ty).collect();
         if self.function.is_routine() {
             let call = RoutineCall {
-                function: self.function,
+                routine: self.function.oid,
                 types,
                 args,
                 result: self.result,

@@ -77,7 +77,7 @@ impl SpilledArguments {
                     continue;
                 }
                 if states.last().is_none_or(|(known, _)| *known != group) {
-                    states.push((group, GroupState::Direct(aggregate.accumulator())));
+                    states.push((group, aggregate.direct()));
                 }
                 let (_, state) = states.last_mut().expect("the group has a state: it was just added");
                 memory.count(state.add(aggregate, &row[1..], &*runtime.session)?);
