@@ -111,3 +111,30 @@ ALTER FUNCTION "Far Away".is_even RENAME TO "Is Even";
 ALTER FUNCTION label RENAME TO caption;
 ALTER TABLE loan RENAME TO lent;
 ALTER TABLE lent ADD name text;
+
+-- Routines, triggers, policies, extensions and the types that are held like others.
+CREATE SCHEMA inn;
+CREATE EXTENSION pgcrypto SCHEMA inn;
+CREATE EXTENSION pg_trgm SCHEMA inn;
+CREATE TABLE inn.guest (
+  id int PRIMARY KEY, name text, edits int DEFAULT 0, token bytea DEFAULT inn.digest('a', 'md5'), addr inet DEFAULT '::1',
+  flags bit(3) DEFAULT B'101', fee money CHECK (fee < '100'), stay daterange CHECK (NOT isempty(stay)), seat point,
+  words tsvector GENERATED ALWAYS AS (to_tsvector('english', name)) STORED
+);
+CREATE INDEX ON inn.guest USING gin (words, name inn.gin_trgm_ops);
+INSERT INTO inn.guest (id, name, fee, stay, seat) VALUES (1, 'Running Bear', '12.5', '[2024-01-01,2024-01-05]', '(1,2)');
+CREATE FUNCTION inn.count_edit() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = inn AS $$
+BEGIN NEW.edits := OLD.edits + TG_ARGV[0]::int; RETURN NEW; END $$;
+CREATE TRIGGER edited BEFORE UPDATE OF name ON inn.guest FOR EACH ROW WHEN (OLD.name <> NEW.name) EXECUTE FUNCTION inn.count_edit(2);
+CREATE TRIGGER idle BEFORE UPDATE ON inn.guest FOR EACH ROW EXECUTE FUNCTION inn.count_edit(100);
+ALTER TABLE inn.guest DISABLE TRIGGER idle;
+CREATE CONSTRAINT TRIGGER late AFTER UPDATE ON inn.guest INITIALLY DEFERRED FOR EACH ROW WHEN (OLD.* IS DISTINCT FROM NEW.*)
+  EXECUTE FUNCTION inn.count_edit(1);
+CREATE PROCEDURE inn.rename(n int, new_name text) LANGUAGE plpgsql AS $$
+BEGIN UPDATE inn.guest SET name = new_name WHERE id = n; END $$;
+CREATE FUNCTION inn.name_of(n int) RETURNS text BEGIN ATOMIC SELECT name FROM inn.guest WHERE id = n; END;
+CREATE AGGREGATE inn.glue(text) (sfunc = textcat, stype = text, initcond = '>');
+CREATE VIEW inn.near WITH (security_invoker, security_barrier) AS SELECT id, addr << '::/0' AS is_near FROM inn.guest;
+ALTER TABLE inn.guest ENABLE ROW LEVEL SECURITY;
+CREATE POLICY some_rows ON inn.guest AS RESTRICTIVE FOR UPDATE USING (id < 5) WITH CHECK (edits < 9);
+GRANT SELECT (id), UPDATE (name) ON inn.guest TO PUBLIC;

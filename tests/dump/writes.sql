@@ -19,3 +19,9 @@ WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v', 'm') AND a
     AND (relname, attname) NOT IN (('casts', 'i'), ('fields', 'count'), ('from_rows', 'count'))
 ORDER BY relname, attnum;
 SELECT pg_get_viewdef('locked') ~ 'FOR KEY SHARE.*FOR NO KEY UPDATE OF t SKIP LOCKED';
+CALL inn.rename(1, 'Walking Bears');
+INSERT INTO inn.guest (id, name) VALUES (2, 'Ann');
+SELECT * FROM inn.guest ORDER BY id;
+SELECT inn.name_of(1), inn.glue(is_near::text), has_column_privilege('public', 'inn.guest', 'name', 'update') FROM inn.near;
+SELECT policyname, permissive, cmd, qual, with_check FROM pg_policies;
+SELECT reloptions, relrowsecurity FROM pg_class WHERE oid IN ('inn.near'::regclass, 'inn.guest'::regclass) ORDER BY relname;

@@ -280,6 +280,10 @@ impl SessionFacts for Shared {
             }
             oid::REGNAMESPACE => catalog.schema_of(self, &name).map(|schema| schema.id),
             oid::REGROLE => catalog.role(&name).map(|role| role.id),
+            planner::types::extension::KIND => {
+                let (home, installed) = catalog.extension(self, planner::types::extension::Extension::named(&name)?)?;
+                schema.is_none_or(|schema| schema == home.name).then_some(installed.id)
+            }
             _ => None,
         }
     }

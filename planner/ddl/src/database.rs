@@ -74,6 +74,7 @@ impl Ddl<'_> {
             comment: Some("standard public schema".into()),
             vector_extension: None,
             vector_comment: None,
+            extensions: Vec::new(),
         };
         self.put(Object::Database(database))?;
         self.put(Object::Schema(public))?;
@@ -254,6 +255,7 @@ impl Ddl<'_> {
             comment: None,
             vector_extension: None,
             vector_comment: None,
+            extensions: Vec::new(),
         }))?;
         Ok(())
     }

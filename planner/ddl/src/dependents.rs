@@ -32,6 +32,8 @@ pub(super) enum Dependent {
     Schema(Schema),
     /// The extension `vector`, by the schema that it is in.
     VectorExtension(Schema),
+    /// Another extension, and its schema.
+    Extension(Schema, crate::catalog::extension::Installed),
     /// A domain or enum.
     Type(Arc<UserType>),
     /// A check of a domain, by name.
@@ -47,6 +49,25 @@ pub(super) enum Dependent {
 }
 
 impl Dependent {
+    /// The schema that it is in.
+    pub(super) fn schema(&self) -> Option<u32> {
+        match self {
+            Dependent::View(table)
+            | Dependent::Child(table)
+            | Dependent::Partition(table)
+            | Dependent::Content(table)
+            | Dependent::Column(table, _)
+            | Dependent::Constraint(table, _)
+            | Dependent::Default(table, ..)
+            | Dependent::Index(table, _)
+            | Dependent::Part(table, _) => Some(table.schema),
+            Dependent::Type(user) | Dependent::DomainCheck(user, _) => Some(user.schema),
+            Dependent::Routine(routine) => Some(routine.schema),
+            Dependent::VectorExtension(home) | Dependent::Extension(home, _) => Some(home.id),
+            Dependent::Schema(_) => None,
+        }
+    }
+
     /// What tells it from others, and says when it was made.
     fn age(&self) -> (u32, u16) {
         match self {
@@ -56,6 +77,7 @@ impl Dependent {
             | Dependent::Content(relation) => age_of(relation.id),
             Dependent::Schema(schema) => (schema.id, 0),
             Dependent::VectorExtension(home) => (home.id, 1),
+            Dependent::Extension(_, installed) => (installed.id, 0),
             Dependent::Type(user) => (user.id, 0),
             Dependent::DomainCheck(user, name) => {
                 let before = user.checks().iter().take_while(|check| check.name != *name);
@@ -90,6 +112,7 @@ impl Dependent {
             | Dependent::Content(relation) => Some(relation),
             Dependent::Schema(_)
             | Dependent::VectorExtension(_)
+            | Dependent::Extension(..)
             | Dependent::Type(_)
             | Dependent::DomainCheck(..)
             | Dependent::Constraint(..)
@@ -165,6 +188,7 @@ impl Ddl<'_> {
             Dependent::Column(table, _) if seen.contains(&age_of(table.id)) => Vec::new(),
             Dependent::Column(table, column) => return self.users_of_column(table, *column),
             Dependent::Schema(schema) => self.content_of(schema),
+            Dependent::Extension(home, installed) => self.users_of_extension(home, installed.extension)?,
             Dependent::VectorExtension(home) => {
                 let mut users = self.users_of_type(oid::VECTOR, home.id, "vector")?;
                 // Every database has the type under this OID.
@@ -203,7 +227,16 @@ impl Ddl<'_> {
         let extension = schema
             .vector_extension
             .map(|_| Dependent::VectorExtension(schema.clone()));
-        relations.chain(types).chain(routines).chain(extension).collect()
+        let others = schema
+            .extensions
+            .iter()
+            .map(|installed| Dependent::Extension(schema.clone(), installed.clone()));
+        relations
+            .chain(types)
+            .chain(routines)
+            .chain(extension)
+            .chain(others)
+            .collect()
     }
 
     fn users_of_relation(&self, relation: &Arc<Relation>, seen: &HashSet<(u32, u16)>) -> SqlResult<Vec<Lost>> {
@@ -424,6 +457,7 @@ impl Ddl<'_> {
             | Dependent::Type(_)
             | Dependent::DomainCheck(..)
             | Dependent::VectorExtension(_)
+            | Dependent::Extension(..)
             | Dependent::Routine(_) => {}
         }
         Ok(())
@@ -499,6 +533,7 @@ impl Ddl<'_> {
             | Dependent::Content(relation) => self.describe_relation(relation),
             Dependent::Schema(schema) => format!("schema {}", deparse::quote_ident(&schema.name)),
             Dependent::VectorExtension(_) => "extension vector".to_owned(),
+            Dependent::Extension(_, installed) => format!("extension {}", installed.extension.facts().name),
             Dependent::Type(user) => {
                 let name = self.context.session.object_name(oid::REGTYPE, user.id);
                 format!("type {}", name.as_ref().unwrap_or(&user.name))
@@ -530,14 +565,8 @@ impl Ddl<'_> {
         for one in &doomed {
             match one {
                 Dependent::Schema(schema) => self.remove(Object::Schema(schema.clone()))?,
-                Dependent::VectorExtension(home) => {
-                    if !doomed.iter().any(|other| other.age() == (home.id, 0)) {
-                        self.put(Object::Schema(Schema {
-                            vector_extension: None,
-                            vector_comment: None,
-                            ..home.clone()
-                        }))?;
-                    }
+                Dependent::VectorExtension(home) | Dependent::Extension(home, _) => {
+                    self.remove_extensions(home, &doomed)?
                 }
                 Dependent::Type(user) => self.remove(Object::Type(UserType::clone(user)))?,
                 Dependent::DomainCheck(user, _) => self.remove_domain_checks(user, &doomed)?,
@@ -692,6 +721,7 @@ fn is_silent(dependent: &Dependent, seen: &HashSet<(u32, u16)>) -> bool {
         | Dependent::Child(_)
         | Dependent::Schema(_)
         | Dependent::VectorExtension(_)
+        | Dependent::Extension(..)
         | Dependent::Type(_)
         | Dependent::Routine(_) => false,
     }

@@ -5,7 +5,10 @@ use txn::Version;
 use super::Ddl;
 use crate::catalog::ConstraintKind;
 use crate::catalog::registry::Object;
-use crate::{SqlError, SqlResult, SqlState};
+use crate::types::extension::Extension;
+use crate::types::function as functions;
+use crate::types::special::{is_special, is_special_function};
+use crate::{SqlError, SqlResult, SqlState, types};
 
 /// Parts of the stored form of the definitions that came with version 16: members, and the words of stored expressions.
 const SINCE_16: &[&str] = &[
@@ -38,7 +41,45 @@ const SINCE_18: &[&str] = &[
     "\"triggers\":",
     "\"row_security\":",
     "\"column_acl\":",
+    "\"extensions\":",
+    "\"Lexemes\"",
+    "::TSVECTOR",
+    "::TSQUERY",
+    "::BIT",
+    "::VARBIT",
+    "::POINT",
+    "AS TSVECTOR",
+    "AS TSQUERY",
+    "AS BIT",
+    "AS VARBIT",
+    "AS POINT",
 ];
+
+/// Whether a stored definition has a type that came with version 18, or calls a function that did.
+fn has_special_type(text: &str) -> bool {
+    let mut types = types::all()
+        .iter()
+        .filter(|info| is_special(types::element_of(info.oid).unwrap_or(info.oid)));
+    let is_new = |name: &str| {
+        functions::by_name(name)
+            .iter()
+            .all(|function| is_special_function(function) && Extension::owning(function.oid).is_none())
+    };
+    let calls = |name: &str| {
+        let mut places = text
+            .match_indices(&format!("{name}("))
+            .chain(text.match_indices(&format!("{name}\\\"(")))
+            .map(|(at, _)| at)
+            .collect::<Vec<_>>()
+            .into_iter();
+        places.any(|at| !text[..at].ends_with(|letter: char| letter.is_alphanumeric() || letter == '_'))
+    };
+    types.any(|info| {
+        text.contains(&format!("\"oid\":{},", info.oid)) || text.contains(&format!("\\\"pg_catalog\\\".{}", info.name))
+    }) || functions::all()
+        .iter()
+        .any(|function| is_new(function.name) && calls(function.name))
+}
 
 fn needs(version: Version) -> SqlError {
     let message = format!("this definition needs cluster version {version}");
@@ -52,7 +93,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         let text = object.json()?;
-        if SINCE_18.iter().any(|part| text.contains(part)) {
+        if SINCE_18.iter().any(|part| text.contains(part)) || has_special_type(&text) {
             return Err(needs(Version::V18));
         }
         if self.planner.node.allows(Version::V16) {

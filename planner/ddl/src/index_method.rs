@@ -122,7 +122,7 @@ pub(super) fn check_graph(index: &Index) -> SqlResult<()> {
 /// 42704 for a type that has no order.
 pub(super) fn check_key_type(ty: Type) -> SqlResult<()> {
     match ty.oid {
-        oid::JSON | oid::XML => Err(no_default_class(ty, IndexMethod::Btree)),
+        oid::JSON | oid::XML | oid::POINT => Err(no_default_class(ty, IndexMethod::Btree)),
         _ => Ok(()),
     }
 }

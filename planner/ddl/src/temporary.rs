@@ -70,6 +70,7 @@ impl Ddl<'_> {
             comment: None,
             vector_extension: None,
             vector_comment: None,
+            extensions: Vec::new(),
         };
         self.put(Object::Schema(schema.clone()))?;
         Ok((schema, relation))

@@ -111,3 +111,11 @@ pub fn ternary_with<'a, A: Argument<'a>, B: Argument<'a>, C: Argument<'a>, R: Re
 pub fn argument<'a, T: Argument<'a>>(args: &'a [Datum], index: usize) -> SqlResult<T> {
     T::read(args.get(index).unwrap_or(&Datum::Null))
 }
+
+/// Applies a test to the order of two values of any one type.
+pub fn by_order<R: Return>(args: &[Datum], test: impl FnOnce(std::cmp::Ordering) -> R) -> SqlResult<Datum> {
+    binary(
+        |left: &Datum, right: &Datum| crate::compare::datums(left, right).map(test),
+        args,
+    )
+}

@@ -12,20 +12,27 @@
 
 mod aggregate;
 pub mod array;
+mod bits;
 mod boolean;
 mod call;
 pub mod cast;
 mod compare;
 mod datetime;
 mod enumeration;
+mod extension;
 mod float;
 mod formatting;
 mod integer;
 mod introspection;
 pub mod json;
+mod money;
+mod network;
 mod numeric;
 pub mod operator;
+mod point;
+mod range;
 mod regex;
+mod search;
 mod series;
 mod system;
 #[cfg(test)]
@@ -71,6 +78,14 @@ static FAMILIES: &[&[Function]] = &[
     system::FUNCTIONS,
     text::FUNCTIONS,
     wire::FUNCTIONS,
+    wire::SPECIAL_FUNCTIONS,
+    bits::FUNCTIONS,
+    extension::FUNCTIONS,
+    money::FUNCTIONS,
+    network::FUNCTIONS,
+    point::FUNCTIONS,
+    range::FUNCTIONS,
+    search::FUNCTIONS,
     json::access::FUNCTIONS,
     json::aggregate::FUNCTIONS,
     json::change::FUNCTIONS,

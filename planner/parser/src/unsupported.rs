@@ -40,7 +40,6 @@ mod tests {
     #[test]
     fn statements_are_known_by_their_beginning() {
         for (text, expected) in [
-            ("do $$ begin end $$", Some("DO")),
             ("Security Label on table t is null", Some("SECURITY LABEL")),
             ("reindex (verbose) table t", Some("REINDEX")),
             ("create table do (a int", None),

@@ -14,6 +14,7 @@ pub use crate::catalog::system::EXTENSION_NAME;
 use crate::catalog::system::{STATEMENTS_EXTENSION_NAME, VECTOR_EXTENSION_NAME, VECTOR_EXTENSION_VERSION};
 use crate::catalog::{BOOTSTRAP_ROLE, CAMBIUM_SCHEMA, OperatorClass, PG_CATALOG};
 use crate::stored;
+use crate::types::extension::Extension as Optional;
 use crate::types::oid;
 
 /// OID of extension `cambium`: the server's own schema and what is in it.
@@ -68,7 +69,32 @@ fn available(context: &SystemContext<'_>) -> impl Iterator<Item = Extension> {
     let (id, schema) = home
         .and_then(|home| Some((home.vector_extension?, home.id)))
         .unwrap_or_default();
-    EXTENSIONS.into_iter().chain([Extension { id, schema, ..VECTOR }])
+    let optional = Optional::ALL.map(|extension| {
+        let (id, schema) = context
+            .catalog
+            .extension(context.session, extension)
+            .map_or((0, 0), |(home, installed)| (installed.id, home.id));
+        Extension {
+            id,
+            schema,
+            ..not_created(extension)
+        }
+    });
+    EXTENSIONS
+        .into_iter()
+        .chain([Extension { id, schema, ..VECTOR }])
+        .chain(optional)
+}
+
+fn not_created(extension: Optional) -> Extension {
+    let facts = extension.facts();
+    Extension {
+        id: 0,
+        name: facts.name,
+        version: facts.version,
+        schema: 0,
+        comment: facts.comment,
+    }
 }
 
 /// Fills one of these relations; `false` if it is not one of them.
@@ -114,7 +140,12 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
 /// The rows of `pg_available_extensions()`.
 pub fn available_extensions() -> Vec<Vec<Datum>> {
     let row = |known: &Extension| vec![text(known.name), text(known.version), text(known.comment)];
-    EXTENSIONS.iter().chain([&VECTOR]).map(row).collect()
+    EXTENSIONS
+        .iter()
+        .chain([&VECTOR])
+        .chain(&Optional::ALL.map(not_created))
+        .map(row)
+        .collect()
 }
 
 fn class(name: &str) -> Datum {
@@ -217,6 +248,28 @@ fn extension_members(rows: &mut Builder, context: &SystemContext<'_>) {
         let types = [("pg_type", oid::VECTOR), ("pg_type", oid::VECTOR_ARRAY)];
         members.extend(classes.chain(types).map(|member| (extension, member)));
     }
+    let classes = OperatorClass::ALL
+        .map(OperatorClass::facts)
+        .into_iter()
+        .flat_map(|class| [("pg_opclass", class.oid), ("pg_opfamily", class.family)]);
+    let operators = crate::functions::all_operators()
+        .iter()
+        .map(|operator| ("pg_operator", operator.oid));
+    let built_in = crate::functions::all()
+        .iter()
+        .map(|function| ("pg_proc", function.oid))
+        .chain(operators)
+        .chain(classes);
+    members.extend(built_in.filter_map(|member| {
+        Some((
+            context
+                .catalog
+                .extension(context.session, Optional::owning(member.1)?)?
+                .1
+                .id,
+            member,
+        ))
+    }));
     for (extension, (catalog, member)) in members {
         rows.row([
             ("classid", class(catalog)),

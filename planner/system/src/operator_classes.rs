@@ -70,6 +70,21 @@ const CLASSES: &[(u32, u32, u32, &str, u32, &str)] = &[
     (HASH, oid::TIMETZ, 10042, "timetz_ops", 2001, "timetz_ops"),
     (HASH, oid::UUID, 10066, "uuid_ops", 2969, "uuid_ops"),
     (HASH, oid::XID8, 10052, "xid8_ops", 5032, "xid8_ops"),
+    (BTREE, oid::BIT, 10002, "bit_ops", 423, "bit_ops"),
+    (BTREE, oid::INET, 10015, "inet_ops", 1974, "network_ops"),
+    (BTREE, oid::MACADDR, 10024, "macaddr_ops", 1984, "macaddr_ops"),
+    (BTREE, oid::MACADDR8, 10026, "macaddr8_ops", 3371, "macaddr8_ops"),
+    (BTREE, oid::VARBIT, 10043, "varbit_ops", 2002, "varbit_ops"),
+    (BTREE, oid::MONEY, 10047, "money_ops", 2099, "money_ops"),
+    (BTREE, oid::TSVECTOR, 10071, "tsvector_ops", 3626, "tsvector_ops"),
+    (BTREE, oid::TSQUERY, 10074, "tsquery_ops", 3683, "tsquery_ops"),
+    (BTREE, oid::ANYRANGE, 10076, "range_ops", 3901, "range_ops"),
+    (BTREE, oid::ANYMULTIRANGE, 10080, "multirange_ops", 4199, "multirange_ops"),
+    (HASH, oid::INET, 10016, "inet_ops", 1975, "network_ops"),
+    (HASH, oid::MACADDR, 10025, "macaddr_ops", 1985, "macaddr_ops"),
+    (HASH, oid::MACADDR8, 10027, "macaddr8_ops", 3372, "macaddr8_ops"),
+    (HASH, oid::ANYRANGE, 10077, "range_ops", 3903, "range_ops"),
+    (HASH, oid::ANYMULTIRANGE, 10081, "multirange_ops", 4225, "multirange_ops"),
 ];
 
 /// Fills one of these relations; `false` if it is not one of them.
@@ -90,7 +105,10 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
                 .oid(),
                 schema.id,
             ),
-            _ => (IndexMethod::Gin.oid(), PG_CATALOG),
+            _ => match super::routines::home(context, class.oid) {
+                Some(home) => (IndexMethod::Gin.oid(), home),
+                None => continue,
+            },
         };
         match name {
             "pg_opclass" => rows.row([
@@ -128,6 +146,9 @@ pub(super) fn hash_class(type_oid: u32) -> u32 {
 fn class(method: u32, type_oid: u32) -> u32 {
     let input = match type_oid {
         oid::VARCHAR => oid::TEXT,
+        oid::CIDR => oid::INET,
+        _ if types::range::element_as(oid::ANYRANGE, type_oid).is_some() => oid::ANYRANGE,
+        _ if types::range::family_of(type_oid).is_some() => oid::ANYMULTIRANGE,
         oid::INT2VECTOR => oid::ANYARRAY,
         _ if reg::is_reg(type_oid) => oid::OID,
         _ if types::is_row(type_oid) => oid::RECORD,

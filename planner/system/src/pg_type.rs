@@ -71,16 +71,6 @@ pub(super) fn shown_default(context: &SystemContext<'_>, type_oid: u32, domain: 
 pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
     let is_wanted = |id: u32| context.only.as_ref().is_none_or(|only| only.binary_search(&id).is_ok());
     let vector_schema = context.catalog.vector_schema(context.session);
-    if vector_schema.is_some() && is_wanted(oid::BIT) {
-        // pgvector's clients look this type up when they connect. Using it raises 0A000.
-        let mut values = common(oid::BIT, "bit", (PG_CATALOG, BOOTSTRAP_ROLE), &Physical::of(oid::BYTEA));
-        values.retain(|(column, _)| *column != "typarray");
-        rows.row(
-            values
-                .into_iter()
-                .chain([("typtype", text("b")), ("typcategory", text("V"))]),
-        );
-    }
     for info in types::all().iter().filter(|info| is_wanted(info.oid)) {
         let schema = match (types::vector::is_among([info.oid]), vector_schema) {
             (false, _) => PG_CATALOG,
@@ -181,6 +171,9 @@ fn functions_of(type_oid: u32) -> Values {
     let stem = match types::info(type_oid) {
         _ if element.is_some() => "array",
         Some(_) if type_oid == oid::REFCURSOR => "text",
+        Some(_) if type_oid == oid::MONEY => "cash",
+        Some(info) if info.kind == b'r' => "range",
+        Some(info) if info.kind == b'm' => "multirange",
         Some(info) => info.name,
         None if types::user::is_enum(type_oid) => "enum",
         None => "record",

@@ -85,7 +85,12 @@ pub(super) fn describe(
         Some("pg_extension") if catalog.schemas.values().any(|home| home.vector_extension == Some(id)) => {
             Some("extension vector".to_owned())
         }
-        Some("pg_extension") => Some(format!("extension {}", super::EXTENSION_NAME)),
+        Some("pg_extension") => Some(format!(
+            "extension {}",
+            catalog
+                .extension_by_id(id)
+                .map_or(super::EXTENSION_NAME, |installed| installed.extension.facts().name)
+        )),
         Some("pg_constraint") => names.constraint(id),
         Some("pg_attrdef") => names.default(id),
         Some("pg_rewrite") => {

@@ -28,21 +28,56 @@ pub(super) fn namespace(function: &str) -> u32 {
     }
 }
 
+/// The schema of a built-in object; `None` if it belongs to an extension that the database has not created.
+pub(super) fn home(context: &SystemContext<'_>, member: u32) -> Option<u32> {
+    match types::extension::Extension::owning(member) {
+        Some(owner) => context
+            .catalog
+            .extension(context.session, owner)
+            .map(|(home, _)| home.id),
+        None => Some(PG_CATALOG),
+    }
+}
+
+fn pg_range(rows: &mut Builder) {
+    for family in types::range::FAMILIES {
+        rows.row([
+            ("rngtypid", id(family.range)),
+            ("rngsubtype", id(family.element)),
+            ("rngmultitypid", id(family.multirange)),
+            ("rngsubopc", id(super::operator_classes::btree_class(family.element))),
+        ]);
+    }
+}
+
+fn pg_ts_config(rows: &mut Builder) {
+    for (config, name) in types::search::CONFIGURATIONS {
+        rows.row([
+            ("oid", id(config)),
+            ("cfgname", text(name)),
+            ("cfgnamespace", id(PG_CATALOG)),
+            ("cfgowner", id(BOOTSTRAP_ROLE)),
+        ]);
+    }
+}
+
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     let has_vectors = context.catalog.vector_schema(context.session).is_some();
     let exists = |types: &[u32]| has_vectors || !types::vector::is_among(types.iter().copied());
-    let built_in = functions::all()
-        .iter()
-        .filter(|function| exists(function.args) && exists(&[function.returns]));
+    let built_in = functions::all().iter().filter(|function| {
+        exists(function.args) && exists(&[function.returns]) && home(context, function.oid).is_some()
+    });
     match name {
         "pg_type" => pg_type::fill(rows, context),
         "pg_enum" => pg_type::enums(rows, context),
         "pg_proc" => {
-            pg_proc(rows, built_in);
+            pg_proc(rows, context, built_in);
             users_functions(rows, context);
         }
-        "pg_operator" => pg_operator(rows, exists),
+        "pg_operator" => pg_operator(rows, context, exists),
+        "pg_range" => pg_range(rows),
+        "pg_ts_config" => pg_ts_config(rows),
         "pg_cast" => pg_cast(rows, exists),
         "pg_aggregate" => {
             pg_aggregate(rows, built_in);
@@ -56,7 +91,11 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
     true
 }
 
-fn pg_proc(rows: &mut Builder, built_in: impl Iterator<Item = &'static &'static Function>) {
+fn pg_proc(
+    rows: &mut Builder,
+    context: &SystemContext<'_>,
+    built_in: impl Iterator<Item = &'static &'static Function>,
+) {
     for function in built_in {
         let last = function.args.last().copied().filter(|_| function.variadic);
         let values = [
@@ -65,7 +104,12 @@ fn pg_proc(rows: &mut Builder, built_in: impl Iterator<Item = &'static &'static 
                 "proname",
                 text(function.name.strip_prefix("cambium.").unwrap_or(function.name)),
             ),
-            ("pronamespace", id(namespace(function.name))),
+            (
+                "pronamespace",
+                id(home(context, function.oid)
+                    .filter(|home| *home != PG_CATALOG)
+                    .unwrap_or_else(|| namespace(function.name))),
+            ),
             ("proowner", id(BOOTSTRAP_ROLE)),
             ("prolang", id(INTERNAL_LANGUAGE)),
             ("procost", Datum::Float4(1.0)),
@@ -282,15 +326,18 @@ fn users_aggregates(rows: &mut Builder, context: &SystemContext<'_>) {
     }
 }
 
-fn pg_operator(rows: &mut Builder, exists: impl Fn(&[u32]) -> bool) {
+fn pg_operator(rows: &mut Builder, context: &SystemContext<'_>, exists: impl Fn(&[u32]) -> bool) {
     for operator in functions::all_operators()
         .iter()
         .filter(|operator| exists(&[operator.left]))
     {
+        let Some(schema) = home(context, operator.oid) else {
+            continue;
+        };
         rows.row([
             ("oid", id(operator.oid)),
             ("oprname", text(operator.name)),
-            ("oprnamespace", id(PG_CATALOG)),
+            ("oprnamespace", id(schema)),
             ("oprowner", id(BOOTSTRAP_ROLE)),
             ("oprkind", text(if operator.left == 0 { "l" } else { "b" })),
             ("oprleft", id(operator.left)),

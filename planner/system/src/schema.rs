@@ -312,6 +312,12 @@ pub(crate) fn comments<'a>(context: &'a SystemContext<'_>) -> Vec<(u32, &'static
         );
         let extension = schema.vector_extension.zip(schema.vector_comment.as_deref());
         comments.extend(extension.map(|(id, comment)| (id, "pg_extension", 0, comment)));
+        comments.extend(
+            schema
+                .extensions
+                .iter()
+                .filter_map(|installed| Some((installed.id, "pg_extension", 0, installed.comment.as_deref()?))),
+        );
     }
     let routines = context
         .catalog

@@ -28,6 +28,9 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
         Datum::Float4(value) => out.extend(value.to_be_bytes()),
         Datum::Float8(value) => out.extend(value.to_be_bytes()),
         Datum::Numeric(value) => value.write_wire(out),
+        Datum::Text(_) | Datum::Bytea(_) | Datum::Record(_) if crate::special::is_special(ty.oid) => {
+            crate::special::send(ty.oid, datum, session, out)?
+        }
         Datum::Text(value) if ty.oid == oid::CHAR => out.push(character::byte_of_char(value)),
         Datum::Text(value) if ty.oid == oid::TID => {
             let (block, offset) = parse_tid(value).ok_or_else(|| mismatch("tid", datum))?;
@@ -92,7 +95,7 @@ fn encoding_for(bytes: &[u8], session: &dyn SessionFacts) -> Encoding {
 }
 
 /// A part of an array or record: its length, -1 for NULL, and its bytes.
-fn output_part(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
+pub(crate) fn output_part(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Vec<u8>) -> SqlResult<()> {
     if matches!(datum, Datum::Null) {
         out.extend((-1i32).to_be_bytes());
         return Ok(());
@@ -270,6 +273,9 @@ impl<'a> Reader<'a> {
             oid::TID => {
                 let (block, offset) = (self.u32()?, u16::from_be_bytes(self.take()?));
                 Datum::Text(format!("({block},{offset})").into())
+            }
+            type_oid if crate::special::is_special(type_oid) => {
+                crate::special::receive(type_oid, self.rest(), session)?
             }
             type_oid if reg::is_reg(type_oid) => Datum::Oid(self.u32()?),
             type_oid if user::is_enum(type_oid) => {

@@ -72,6 +72,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datu
                 "input of anonymous composite types is not implemented",
             ));
         }
+        type_oid if crate::special::is_special(type_oid) => crate::special::parse(type_oid, checked(text)?, session)?,
         type_oid if reg::is_reg(type_oid) => Datum::Oid(reg::parse(type_oid, text, session)?),
         type_oid => match element_of(type_oid) {
             Some(element) => {

@@ -53,6 +53,7 @@ pub fn modifier_in(type_oid: u32, numbers: &[i32]) -> SqlResult<i32> {
         }
         oid::INTERVAL => interval::modifier_in(numbers),
         oid::VECTOR => super::vector::modifier(numbers),
+        oid::BIT | oid::VARBIT => super::bits::modifier(type_oid, numbers),
         _ => match super::element_of(type_oid) {
             Some(element) => modifier_in(element, numbers),
             None => Err(SqlError::new(
@@ -122,7 +123,9 @@ pub fn modifier_out(type_oid: u32, modifier: i32) -> String {
             numeric_parts(modifier).map_or(String::new(), |(precision, scale)| format!("({precision},{scale})"))
         }
         oid::VARCHAR | oid::BPCHAR => character_length(modifier).map_or(String::new(), |length| format!("({length})")),
-        oid::TIME | oid::TIMETZ | oid::TIMESTAMP | oid::TIMESTAMPTZ | oid::VECTOR => format!("({modifier})"),
+        oid::TIME | oid::TIMETZ | oid::TIMESTAMP | oid::TIMESTAMPTZ | oid::BIT | oid::VARBIT | oid::VECTOR => {
+            format!("({modifier})")
+        }
         oid::INTERVAL => interval::modifier_out(modifier),
         _ => String::new(),
     }
@@ -156,6 +159,7 @@ pub fn apply_modifier(datum: Datum, ty: Type, explicit: bool) -> SqlResult<Datum
         (oid::TIMESTAMP, Datum::Timestamp(micros)) => Datum::Timestamp(round_timestamp(micros, modifier)),
         (oid::TIMESTAMPTZ, Datum::TimestampTz(micros)) => Datum::TimestampTz(round_timestamp(micros, modifier)),
         (oid::INTERVAL, Datum::Interval(value)) => Datum::Interval(fit_interval(value, modifier)?),
+        (oid::BIT | oid::VARBIT, Datum::Text(bits)) => super::bits::fit(bits, ty, explicit)?,
         (oid::VECTOR, Datum::Bytea(bytes)) => {
             super::vector::check_dimensions(bytes.len() / 4, modifier as usize)?;
             Datum::Bytea(bytes)

@@ -112,7 +112,7 @@ fn normalise(words: &str) -> String {
     let words = ident::without_catalog(words);
     match ident::take_quoted(words) {
         // "char" is another type than char.
-        Some((name, "")) if name != "char" => name,
+        Some((name, "")) if name != "char" && name != "bit" => name,
         Some(_) => words.to_owned(),
         None => words.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" "),
     }
@@ -125,6 +125,9 @@ fn resolve(name: &str) -> Option<(u32, Option<i32>)> {
         "char" | "character" | "national character" | "national char" | "nchar" => return Some((oid::BPCHAR, Some(5))),
         "character varying" | "char varying" | "national character varying" => oid::VARCHAR,
         "double precision" => oid::FLOAT8,
+        "bit" => return Some((oid::BIT, Some(1))),
+        "\"bit\"" => oid::BIT,
+        "bit varying" => oid::VARBIT,
         "timestamp without time zone" => oid::TIMESTAMP,
         "timestamp with time zone" => oid::TIMESTAMPTZ,
         "time without time zone" => oid::TIME,

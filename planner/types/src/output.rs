@@ -41,6 +41,9 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Str
         }
         Datum::Text(value) if ty.oid == oid::CHAR => character::write_char(value, out),
         Datum::Text(value) | Datum::Json(value) => out.push_str(value),
+        Datum::Bytea(_) | Datum::Record(_) if crate::special::is_special(ty.oid) => {
+            crate::special::write(ty.oid, datum, session, out)?
+        }
         Datum::Bytea(value) if ty.oid == oid::VECTOR => crate::vector::write(value, out),
         Datum::Bytea(value) => {
             if session.style().bytea_escape {

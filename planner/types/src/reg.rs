@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::number::{parse_oid, trim};
 use super::{Type, format_type, ident, name, oid};
 use crate::SessionFacts;
+use crate::extension::{self, Extension};
 use crate::function as functions;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -21,6 +22,8 @@ pub fn is_reg(type_oid: u32) -> bool {
             | oid::REGNAMESPACE
             | oid::REGROLE
             | oid::REGCOLLATION
+            | oid::REGCONFIG
+            | oid::REGDICTIONARY
     )
 }
 
@@ -47,7 +50,7 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<
     Ok(match type_oid {
         oid::REGTYPE => find_type(body, session)?,
         oid::REGPROC => {
-            let found = built_in_functions(body);
+            let found = built_in_functions(body, session);
             if found.len() > 1 {
                 return Err(SqlError::new(
                     SqlState::AMBIGUOUS_FUNCTION,
@@ -71,6 +74,13 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<
             found.first().map(|operator| operator.oid)
         }
         oid::REGOPERATOR => operator(body, session)?,
+        oid::REGCONFIG => crate::search::configuration(body)?,
+        oid::REGDICTIONARY => match ident::take(ident::split_schema(body).1).0 == "unaccent" {
+            true => session
+                .object_oid(extension::KIND, "unaccent")
+                .map(|_| Extension::UNACCENT_DICTIONARY),
+            false => return Err(SqlError::unsupported(format_args!("text search dictionary {body}"))),
+        },
         oid::REGCOLLATION => match ident::without_catalog(body).trim_matches('"') {
             "default" => Some(100),
             "C" => Some(950),
@@ -99,14 +109,31 @@ fn find_type(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
 }
 
 /// The built-in functions of a name, which may be quoted or qualified.
-fn built_in_functions(text: &str) -> &'static [&'static functions::Function] {
+fn built_in_functions(text: &str, session: &dyn SessionFacts) -> Vec<&'static functions::Function> {
     let (schema, name) = ident::split_schema(text);
-    let (name, "") = ident::take(name) else { return &[] };
-    match schema.as_deref() {
-        None | Some("pg_catalog") => functions::by_name(&name),
-        Some("information_schema") if name.starts_with("_pg_") => functions::by_name(&name),
-        Some(schema) => functions::by_name(&format!("{schema}.{name}")),
-    }
+    let (name, "") = ident::take(name) else {
+        return Vec::new();
+    };
+    let (found, is_core) = match schema.as_deref() {
+        None | Some("pg_catalog") => (functions::by_name(&name), true),
+        Some("information_schema") if name.starts_with("_pg_") => (functions::by_name(&name), true),
+        Some(schema) => match functions::by_name(&format!("{schema}.{name}")) {
+            [] => (functions::by_name(&name), false),
+            found => (found, true),
+        },
+    };
+    let exists = |function: &&functions::Function| match Extension::owning(function.oid) {
+        Some(owner) => {
+            let prefix = schema
+                .as_deref()
+                .map_or_else(String::new, |schema| ident::quote_ident(schema) + ".");
+            session
+                .object_oid(extension::KIND, &(prefix + &ident::quote_ident(owner.facts().name)))
+                .is_some()
+        }
+        None => is_core,
+    };
+    found.iter().copied().filter(exists).collect()
 }
 
 /// `name(type, …)`
@@ -115,7 +142,7 @@ fn procedure(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "expected a left parenthesis"));
     };
     let args = type_list(args, session)?;
-    let mut built_in = built_in_functions(function_name).iter();
+    let mut built_in = built_in_functions(function_name, session).into_iter();
     match built_in.find(|function| function.args == args) {
         Some(function) => Ok(Some(function.oid)),
         None => session.routine_oid(function_name.trim(), Some(&args)),
@@ -168,6 +195,14 @@ fn missing(type_oid: u32, body: &str) -> SqlError {
             SqlState::INVALID_SCHEMA_NAME,
             format!("schema \"{body}\" does not exist"),
         ),
+        oid::REGCONFIG => (
+            SqlState::UNDEFINED_OBJECT,
+            format!("text search configuration \"{body}\" does not exist"),
+        ),
+        oid::REGDICTIONARY => (
+            SqlState::UNDEFINED_OBJECT,
+            format!("text search dictionary \"{body}\" does not exist"),
+        ),
         oid::REGROLE => (SqlState::UNDEFINED_OBJECT, format!("role \"{body}\" does not exist")),
         oid::REGCOLLATION => (
             SqlState::UNDEFINED_OBJECT,
@@ -201,6 +236,7 @@ pub fn write(type_oid: u32, value: u32, session: &dyn SessionFacts, out: &mut St
         oid::REGPROC => functions::by_oid(value)
             .map(|function| match functions::by_name(function.name).len() {
                 1 => function.name.to_owned(),
+                _ if Extension::owning(function.oid).is_some() => function.name.to_owned(),
                 // The name alone would not be read back.
                 _ => format!("pg_catalog.{}", function.name),
             })
@@ -237,6 +273,8 @@ pub fn write(type_oid: u32, value: u32, session: &dyn SessionFacts, out: &mut St
             951 => Some("\"POSIX\"".to_owned()),
             _ => None,
         },
+        oid::REGCONFIG => crate::search::configuration_name(value).map(str::to_owned),
+        oid::REGDICTIONARY => (value == Extension::UNACCENT_DICTIONARY).then(|| "unaccent".to_owned()),
         _ => session.object_name(type_oid, value),
     };
     match found {

@@ -172,6 +172,12 @@ async fn stores_nothing_new(cluster: &Cluster, node: usize) -> Result<()> {
         "CREATE VIEW shown AS SELECT JSON_VALUE(doc, '$.a') FROM gated",
         "CREATE VIEW shown AS SELECT JSON_OBJECT('a': 1)",
         "CREATE EXTENSION vector",
+        "CREATE EXTENSION pgcrypto",
+        "ALTER TABLE gated ADD addr inet",
+        "ALTER TABLE gated ENABLE ROW LEVEL SECURITY",
+        "CREATE VIEW shown AS SELECT '::1'::inet::text",
+        "CREATE VIEW shown AS SELECT to_tsvector('a')::text",
+        "CREATE FUNCTION one() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'",
     ] {
         let refused = client.batch_execute(statement).await;
         ensure!(

@@ -21,3 +21,4 @@ mod settings;
 mod statistics;
 mod switches;
 mod temporary_tables;
+mod type_names;

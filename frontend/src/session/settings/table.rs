@@ -96,7 +96,7 @@ pub static SETTINGS: &[Setting] = &[
     hint("default_statistics_target", Kind::Integer(1, 10000, Unit::None), "100"),
     user("default_table_access_method", Kind::Text, "heap").only(&["heap"]),
     user("default_tablespace", Kind::Text, "").only(&["", "pg_default"]),
-    hint("default_text_search_config", Kind::Text, "pg_catalog.simple"),
+    user("default_text_search_config", Kind::Text, "pg_catalog.english"),
     hint("default_toast_compression", Kind::Enum(&["pglz", "lz4"]), "pglz"),
     hint("default_transaction_deferrable", Kind::Bool, "off"),
     user(

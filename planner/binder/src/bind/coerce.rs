@@ -40,7 +40,9 @@ fn same_representation(source: u32, target: u32) -> bool {
         | oid::REGTYPE
         | oid::REGROLE
         | oid::REGNAMESPACE
-        | oid::REGCOLLATION => oid::OID,
+        | oid::REGCOLLATION
+        | oid::REGCONFIG
+        | oid::REGDICTIONARY => oid::OID,
         _ => 0,
     };
     class(source) == class(target)

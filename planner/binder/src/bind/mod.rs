@@ -86,7 +86,14 @@ pub use variables::{VariableUse, Variables};
 
 /// Built-in functions that a user's function of the same name hides. Neither PostgreSQL 15 nor the first release has them, so
 /// applications may have defined them in their own way.
-pub(crate) const YIELDING: [&str; 12] = [
+pub(crate) const YIELDING: [&str; 19] = [
+    "daterange",
+    "int4range",
+    "int8range",
+    "numrange",
+    "point",
+    "tsrange",
+    "tstzrange",
     "json_agg_strict",
     "json_object_agg_strict",
     "json_object_agg_unique",

@@ -36,7 +36,7 @@ fn pattern(declared: u32) -> Option<(Variable, Shape)> {
         oid::ANYNONARRAY => (Variable::Same, Shape::NonArray),
         oid::ANYENUM => (Variable::Same, Shape::Enum),
         oid::ANYARRAY => (Variable::Same, Shape::ArrayOf),
-        oid::ANYRANGE => (Variable::Same, Shape::RangeOf),
+        oid::ANYRANGE | oid::ANYMULTIRANGE => (Variable::Same, Shape::RangeOf),
         oid::ANYCOMPATIBLE => (Variable::Common, Shape::Itself),
         oid::ANYCOMPATIBLENONARRAY => (Variable::Common, Shape::NonArray),
         oid::ANYCOMPATIBLEARRAY => (Variable::Common, Shape::ArrayOf),
@@ -78,9 +78,8 @@ fn solve(actual: &[u32], declared: &[u32]) -> Option<Solution> {
             continue;
         };
         let proposal = match shape {
-            // There are no range types.
-            Shape::RangeOf => return None,
             _ if actual == oid::UNKNOWN => continue,
+            Shape::RangeOf => types::range::element_as(declared, actual)?,
             Shape::ArrayOf if variable == Variable::Same => {
                 agree(&mut solution.same_array, actual)?;
                 // A column of type anyarray, as in pg_stats, says nothing about its elements.
@@ -100,6 +99,16 @@ fn solve(actual: &[u32], declared: &[u32]) -> Option<Solution> {
         }
     }
     if declared.contains(&oid::ANYNONARRAY) && solution.same.and_then(element).is_some() {
+        return None;
+    }
+    let takes_range = |(actual, declared): (&u32, &u32)| {
+        *actual != oid::UNKNOWN && matches!(*declared, oid::ANYRANGE | oid::ANYMULTIRANGE)
+    };
+    // An element's type does not say which range type is meant.
+    if (declared.contains(&oid::ANYRANGE) || declared.contains(&oid::ANYMULTIRANGE))
+        && solution.same.is_some()
+        && !actual.iter().zip(declared).any(takes_range)
+    {
         return None;
     }
     if !proposals.is_empty() {
@@ -149,6 +158,11 @@ impl Binder<'_> {
             }
             (Variable::Same, same, _) => same.unwrap_or(oid::TEXT),
         };
+        if shape == Shape::RangeOf {
+            let message = "could not determine polymorphic type anyrange because no input is a range";
+            return types::range::over(declared, value)
+                .ok_or_else(|| SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
         if shape != Shape::ArrayOf {
             return Ok(value);
         }

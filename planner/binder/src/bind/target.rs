@@ -303,6 +303,8 @@ fn type_column_name(data_type: &sql::DataType) -> String {
         D::Numeric(_) | D::Decimal(_) | D::Dec(_) => "numeric".into(),
         D::Varchar(_) | D::CharacterVarying(_) | D::CharVarying(_) => "varchar".into(),
         D::Character(_) | D::Char(_) => "bpchar".into(),
+        D::BitVarying(_) | D::VarBit(_) => "varbit".into(),
+        D::Bit(_) => "bit".into(),
         D::Timestamp(_, zone) => match zone {
             sql::TimezoneInfo::WithTimeZone | sql::TimezoneInfo::Tz => "timestamptz".into(),
             _ => "timestamp".into(),

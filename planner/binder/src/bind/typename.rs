@@ -92,7 +92,11 @@ impl Binder<'_> {
             [schema, last] => (Some(*schema), *last),
             _ => return None,
         };
-        if !modifiers.is_empty() || (schema.is_none() && types::lookup_name(last).is_some()) {
+        if !modifiers.is_empty()
+            || (schema.is_none()
+                && types::lookup_name(last).is_some()
+                && !self.catalog.hides_built_in_type(self.session, last))
+        {
             return None;
         }
         let found = self.catalog.user_type(self.session, schema, last)?;
@@ -147,7 +151,9 @@ impl Binder<'_> {
             } else {
                 types::lookup_name(&last.value)
             };
-            if let Some(found) = found {
+            if let Some(found) =
+                found.filter(|_| schema.is_some() || !self.catalog.hides_built_in_type(self.session, &last.value))
+            {
                 return built_in(found);
             }
         }

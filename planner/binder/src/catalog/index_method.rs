@@ -12,7 +12,7 @@ pub enum IndexMethod {
     /// One entry for each row, in the order of the keys. It also serves `USING hash`.
     #[default]
     Btree,
-    /// One entry for each scalar of a document or element of an array.
+    /// One entry for each scalar of a document, element of an array, lexeme or trigram.
     Gin,
     /// A graph of near vectors. It has no entries: each replica builds it from the rows.
     Hnsw {
@@ -66,6 +66,10 @@ pub enum OperatorClass {
     VectorInnerProduct,
     /// Cosine distance, `<=>`.
     VectorCosine,
+    /// The lexemes of a `tsvector`.
+    Lexemes,
+    /// The trigrams of a text.
+    Trigrams,
 }
 
 /// What the catalogs say of an operator class.
@@ -86,7 +90,9 @@ pub struct ClassFacts {
 
 impl OperatorClass {
     /// Every class.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 8] = [
+        Self::Lexemes,
+        Self::Trigrams,
         Self::Array,
         Self::Jsonb,
         Self::JsonbPath,
@@ -99,6 +105,8 @@ impl OperatorClass {
     pub fn facts(self) -> ClassFacts {
         let (oid, family, name, method, input, is_default) = match self {
             Self::Array => (10064, 2745, "array_ops", "gin", oid::ANYARRAY, true),
+            Self::Lexemes => (10073, 3659, "tsvector_ops", "gin", oid::TSVECTOR, true),
+            Self::Trigrams => (9598, 9599, "gin_trgm_ops", "gin", oid::TEXT, false),
             Self::Jsonb => (10090, 4036, "jsonb_ops", "gin", oid::JSONB, true),
             Self::JsonbPath => (10091, 4037, "jsonb_path_ops", "gin", oid::JSONB, false),
             Self::VectorL2 => (9302, 9312, "vector_l2_ops", "hnsw", oid::VECTOR, false),
@@ -119,7 +127,7 @@ impl OperatorClass {
     pub fn accepts(self, ty: Type) -> bool {
         match types::element_of(ty.oid) {
             Some(element) => self == Self::Array && crate::functions::less(element).is_some(),
-            None => self.facts().input == ty.oid,
+            None => self.facts().input == ty.oid || (self, ty.oid) == (Self::Trigrams, oid::VARCHAR),
         }
     }
 }

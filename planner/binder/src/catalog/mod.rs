@@ -10,6 +10,7 @@
 //! ```
 
 pub mod acl;
+pub mod extension;
 pub mod family;
 mod granularity;
 mod index_labels;
@@ -188,6 +189,9 @@ pub struct Schema {
     /// The comment on that extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vector_comment: Option<String>,
+    /// The other extensions that were created in this schema.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub extensions: Vec<extension::Installed>,
 }
 
 impl Schema {

@@ -233,12 +233,15 @@ impl Routine {
     /// What a polymorphic type stands for in a call with inputs of these types.
     pub fn concrete(&self, ty: Type, inputs: &[Type]) -> Type {
         let family = |ty: u32| match ty {
-            oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM => Some((oid::ANYELEMENT, false)),
+            oid::ANYELEMENT | oid::ANYNONARRAY | oid::ANYENUM | oid::ANYRANGE | oid::ANYMULTIRANGE => {
+                Some((oid::ANYELEMENT, false))
+            }
             oid::ANYARRAY => Some((oid::ANYELEMENT, true)),
             oid::ANYCOMPATIBLE | oid::ANYCOMPATIBLENONARRAY => Some((oid::ANYCOMPATIBLE, false)),
             oid::ANYCOMPATIBLEARRAY => Some((oid::ANYCOMPATIBLE, true)),
             _ => None,
         };
+        let is_range = |ty: Type| matches!(ty.oid, oid::ANYRANGE | oid::ANYMULTIRANGE);
         let Some((wanted, is_array)) = family(ty.oid) else {
             return ty;
         };
@@ -248,10 +251,13 @@ impl Routine {
             .find_map(|(arg, given)| match family(arg.ty.oid)? {
                 (own, _) if own != wanted => None,
                 (_, true) => crate::types::element_of(given.oid),
+                _ if is_range(arg.ty) => crate::types::range::element_as(arg.ty.oid, given.oid),
                 (_, false) => Some(given.oid),
             });
         let found = if is_array {
             element.and_then(crate::types::array_of)
+        } else if is_range(ty) {
+            element.and_then(|element| crate::types::range::over(ty.oid, element))
         } else {
             element
         };

@@ -239,6 +239,8 @@ information_schema.tables 13425 table_catalog:name table_schema:name table_name:
 self_referencing_column_name:name reference_generation:varchar user_defined_type_catalog:name \
 user_defined_type_schema:name user_defined_type_name:name is_insertable_into:varchar is_typed:varchar \
 commit_action:varchar\n\
+information_schema.triggered_update_columns 13436 trigger_catalog:name trigger_schema:name trigger_name:name \
+event_object_catalog:name event_object_schema:name event_object_table:name event_object_column:name\n\
 information_schema.triggers 13440 trigger_catalog:name trigger_schema:name trigger_name:name \
 event_manipulation:varchar event_object_catalog:name event_object_schema:name event_object_table:name \
 action_order:int4 action_condition:varchar action_statement:varchar action_orientation:varchar \

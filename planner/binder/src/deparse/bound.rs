@@ -437,6 +437,9 @@ impl<'a> Deparser<'a> {
             // `character` would be read as one character.
             return format!("bpchar{brackets}");
         }
+        if plain == Type::new(oid::BIT) {
+            return format!("\"bit\"{brackets}");
+        }
         if ty.oid == 0 || types::info(ty.oid).is_some() {
             return format_type(ty);
         }
@@ -445,6 +448,11 @@ impl<'a> Deparser<'a> {
     }
 
     fn function_name(&self, function: &Function) -> String {
+        if let Some((extension, catalog)) =
+            types::extension::Extension::owning(function.oid).zip(self.session.catalog())
+        {
+            return catalog.member_name(self.session, extension, function.name);
+        }
         let may_be_hidden = crate::bind::YIELDING.contains(&function.name);
         let catalog = self
             .session

@@ -78,6 +78,9 @@ pub fn index(
         if let Some(class) = key.class.map(|class| class.facts()).filter(|class| !class.is_default) {
             let name = match class.input {
                 crate::types::oid::VECTOR => catalog.vector_name(session, class.name),
+                crate::types::oid::TEXT => {
+                    catalog.member_name(session, crate::types::extension::Extension::PgTrgm, class.name)
+                }
                 _ => class.name.to_owned(),
             };
             let _ = write!(text, " {name}");

@@ -231,7 +231,7 @@ impl<F: FnMut(Named, &mut ObjectName)> VisitorMut for EachName<F> {
     }
 }
 
-/// Says where the types are that a text names, other than the built-in ones, which are always found first.
+/// Says where the types are that a text names, other than the built-in ones that are always found first.
 pub(crate) fn qualify(catalog: &Catalog, session: &dyn SessionView, node: &mut impl VisitMut) {
     let home_of = |name: &str| {
         let relation = |name: &str| Some(catalog.relation(session, None, name)?.schema);
@@ -239,9 +239,13 @@ pub(crate) fn qualify(catalog: &Catalog, session: &dyn SessionView, node: &mut i
         let home = relation(name)
             .or_else(user)
             .or_else(|| relation(name.strip_prefix('_')?));
-        catalog
-            .schemas
-            .get(&home.filter(|_| types::lookup_name(name).is_none())?)
+        let home = match types::lookup_name(name) {
+            Some(_) if catalog.hides_built_in_type(session, name) => home,
+            // A type that a user makes later must not change what the text means.
+            Some(found) => types::special::is_special(found).then_some(crate::catalog::PG_CATALOG),
+            None => home,
+        };
+        catalog.schemas.get(&home?)
     };
     let mut names = EachName(|named: Named, name: &mut ObjectName| {
         if let (Named::Type, [ast::ObjectNamePart::Identifier(ident)]) = (named, name.0.as_slice())

@@ -95,6 +95,8 @@ pub fn routine_of(name: &ast::ObjectName) -> Option<u32> {
 pub struct References {
     /// Functions of users.
     pub routines: BTreeSet<u32>,
+    /// The names of built-in functions.
+    pub built_in: BTreeSet<String>,
     /// Relations in regclass literals.
     pub relations: BTreeSet<u32>,
     /// Schema and name of the types of users.
@@ -122,6 +124,9 @@ impl References {
             changed_by(text, &mut Literals(&mut found.relations))?;
             let mut names = EachName(
                 |named: Named, name: &mut ast::ObjectName| match (named, name.0.as_slice()) {
+                    (Named::Function, [.., ast::ObjectNamePart::Identifier(last)]) if routine_of(name).is_none() => {
+                        found.built_in.insert(crate::parse::fold(last));
+                    }
                     (Named::Function, _) => found.routines.extend(routine_of(name)),
                     (
                         Named::Type,

@@ -156,6 +156,7 @@ pub fn bootstrap(transaction: &Transaction) -> SqlResult<()> {
             comment: Some("standard public schema".into()),
             vector_extension: None,
             vector_comment: None,
+            extensions: Vec::new(),
         };
         put(transaction, &Object::Schema(schema))?;
     }
@@ -306,6 +307,7 @@ static SYSTEM: LazyLock<Catalog> = LazyLock::new(|| {
                 comment: None,
                 vector_extension: None,
                 vector_comment: None,
+                extensions: Vec::new(),
             },
         );
     }

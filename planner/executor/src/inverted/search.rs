@@ -9,6 +9,7 @@ use crate::eval::{EvalContext, Program};
 use crate::functions::{self, Function};
 use crate::relational::access::{Target, prefix_range};
 use crate::types::clauses::Clauses;
+use crate::types::search::{Connective, Query};
 use crate::types::sql_json::Requirement;
 use crate::{SqlResult, types};
 
@@ -53,6 +54,10 @@ pub enum Test {
     HasPath,
     /// `@@`
     Matches,
+    /// `@@` of text search
+    Finds,
+    /// LIKE and ILIKE
+    IsLike,
 }
 
 impl Test {
@@ -70,6 +75,8 @@ impl Test {
             ("jsonb_exists_all", true) => Test::HasAllKeys,
             ("jsonb_path_exists_opr", true) => Test::HasPath,
             ("jsonb_path_match_opr", true) => Test::Matches,
+            ("ts_match_vq", true) | ("ts_match_qv", false) => Test::Finds,
+            ("textlike" | "texticlike", true) => Test::IsLike,
             _ => return None,
         })
     }
@@ -92,6 +99,10 @@ impl Test {
             .filter_map(has_key);
         Ok(match (self, value) {
             (_, Datum::Null) => Clauses::any([]),
+            (Test::Finds, Datum::Text(query)) => Query::parse(query)?.as_ref().map_or(Clauses::any([]), lexemes),
+            (Test::IsLike, Datum::Text(pattern)) => {
+                Clauses::all(types::trigram::of_pattern(pattern).map(Term::trigram))
+            }
             (Test::HasAnyKey, _) => Clauses::any(names.flatten()),
             (Test::HasAllKeys, _) => names.map(Clauses::any).fold(Clauses::always(), Clauses::and),
             (Test::Contains, Datum::Jsonb(pattern)) => preferring_values(contained(pattern.view()), key),
@@ -112,6 +123,16 @@ impl Test {
             _ => Clauses::always(),
         })
     }
+}
+
+/// The lexemes that a document must have to match a query.
+fn lexemes(query: &Query) -> Clauses<Term> {
+    planner_binder::depth::grow(|| match query {
+        Query::Term(term) if !term.is_prefix => Clauses::of(Term::word(&term.lexeme)),
+        Query::Term(_) | Query::Not(..) => Clauses::always(),
+        Query::Both(Connective::Or, operands, _) => lexemes(&operands[0]).or(lexemes(&operands[1])),
+        Query::Both(_, operands, _) => lexemes(&operands[0]).and(lexemes(&operands[1])),
+    })
 }
 
 fn required_term(requirement: &Requirement) -> Term {

@@ -85,6 +85,34 @@ impl Term {
         }
     }
 
+    /// A lexeme or a trigram.
+    pub(super) fn word(text: &str) -> Term {
+        Term {
+            kind: Kind::Value,
+            value: 0,
+            names: Some(Names(xxh3_64(text.as_bytes()))),
+        }
+    }
+
+    pub(super) fn trigram(trigram: types::trigram::Trigram) -> Term {
+        Term::word(&String::from_iter(trigram))
+    }
+
+    /// The terms of a value that is no document.
+    fn all(key: &IndexKey, value: &Datum) -> SqlResult<BTreeSet<Term>> {
+        Ok(match (value, key.class) {
+            (Datum::Array(array), _) if array.elements.is_empty() => BTreeSet::from([Term::EMPTY]),
+            (Datum::Array(array), _) => Term::elements(array, key.ty),
+            (Datum::Text(text), Some(OperatorClass::Lexemes)) => types::search::Document::parse(text)?
+                .0
+                .keys()
+                .map(|lexeme| Term::word(lexeme))
+                .collect(),
+            (Datum::Text(text), _) => types::trigram::of_words(text).flatten().map(Term::trigram).collect(),
+            _ => BTreeSet::new(),
+        })
+    }
+
     /// The distinct elements of an array, without NULL.
     pub(super) fn elements(array: &storage::Array, ty: Type) -> BTreeSet<Term> {
         let element = Type::new(types::element_of(ty.oid).unwrap_or(array.element_type));
@@ -174,18 +202,14 @@ impl Place {
 
 impl Difference<'_> {
     fn of_values(&mut self, values: &[Datum; 2]) -> SqlResult<()> {
-        if self.key.class != Some(OperatorClass::Array) {
+        if matches!(self.key.class, Some(OperatorClass::Jsonb | OperatorClass::JsonbPath)) {
             let [old, new] = values.each_ref().map(|value| match value {
                 Datum::Jsonb(document) => Some(document.view()),
                 _ => None,
             });
             return self.of_documents(old, new, Place::default());
         }
-        let [old, new] = values.each_ref().map(|value| match value.as_array() {
-            Some(array) if array.elements.is_empty() => BTreeSet::from([Term::EMPTY]),
-            Some(array) => Term::elements(array, self.key.ty),
-            None => BTreeSet::new(),
-        });
+        let (old, new) = (Term::all(self.key, &values[0])?, Term::all(self.key, &values[1])?);
         old.symmetric_difference(&new)
             .try_for_each(|term| self.report(*term, Place::default(), new.contains(term)))
     }

@@ -196,7 +196,9 @@ impl Estimator<'_> {
                     self.containing(column, document).unwrap_or(EQUAL)
                 }
                 (None, _)
-                    if crate::inverted::Test::of(function, true).is_some() || function.name == "jsonb_contained" =>
+                    if crate::inverted::Test::of(function, true)
+                        .is_some_and(|test| test != crate::inverted::Test::IsLike)
+                        || function.name == "jsonb_contained" =>
                 {
                     EQUAL
                 }

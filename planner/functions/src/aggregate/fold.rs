@@ -150,3 +150,30 @@ pub fn bits(a: &Datum, b: &Datum, operation: fn(i64, i64) -> i64) -> SqlResult<D
         (_, other) => Err(mismatch("integer", other)),
     }
 }
+
+/// Combines values two by two with the body of a scalar function.
+pub struct Reduce {
+    state: Option<Datum>,
+    step: fn(&[Datum]) -> SqlResult<Datum>,
+}
+
+impl Reduce {
+    pub fn by(step: fn(&[Datum]) -> SqlResult<Datum>) -> Box<dyn Accumulator> {
+        Box::new(Reduce { state: None, step })
+    }
+}
+
+impl Accumulator for Reduce {
+    fn add(&mut self, args: &[Datum]) -> SqlResult<()> {
+        let value = at(args, 0)?.clone();
+        self.state = Some(match self.state.take() {
+            Some(state) => (self.step)(&[state, value])?,
+            None => value,
+        });
+        Ok(())
+    }
+
+    fn finish(&self) -> SqlResult<Datum> {
+        Ok(self.state.clone().unwrap_or(Datum::Null))
+    }
+}

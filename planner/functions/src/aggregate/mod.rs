@@ -14,6 +14,8 @@ mod table;
 
 use storage::{Datum, Numeric};
 
+pub(crate) use fold::{Extreme, Reduce};
+
 use crate::types::invalid::mismatch;
 use crate::{SqlError, SqlResult, SqlState};
 

@@ -50,6 +50,7 @@ fn form<'a>(datum: &'a Datum, ty: Type, session: &dyn SessionFacts) -> SqlResult
         Datum::Json(text) => Form::Json(text),
         Datum::Jsonb(document) => Form::Jsonb(document),
         Datum::Array(array) => Form::Array(array),
+        Datum::Record(_) if types::range::family_of(ty.oid).is_some() => Form::Text(printed(datum)?.into()),
         Datum::Record(fields) => Form::Record(fields),
         Datum::Text(_)
         | Datum::Bytea(_)

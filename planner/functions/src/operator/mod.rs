@@ -3,6 +3,7 @@
 mod arithmetic;
 mod comparison;
 mod other;
+mod special;
 
 pub use planner_types::function::Operator;
 
@@ -30,4 +31,9 @@ const fn op(
 }
 
 /// Every table.
-pub static TABLES: &[&[Operator]] = &[arithmetic::OPERATORS, comparison::OPERATORS, other::OPERATORS];
+pub static TABLES: &[&[Operator]] = &[
+    arithmetic::OPERATORS,
+    comparison::OPERATORS,
+    other::OPERATORS,
+    special::OPERATORS,
+];

@@ -69,6 +69,9 @@ fn format_type(context: &mut CallContext<'_>, type_oid: Option<Oid>, modifier: O
     if type_oid == oid::BPCHAR && modifier.is_some_and(|modifier| modifier < 0) {
         return Some("bpchar".to_owned());
     }
+    if type_oid == oid::BIT && modifier.is_some_and(|modifier| modifier < 0) {
+        return Some("\"bit\"".to_owned());
+    }
     if type_oid != 0 && types::info(type_oid).is_none() {
         let element = types::element_of(type_oid);
         let name = context.session.object_name(oid::REGTYPE, element.unwrap_or(type_oid));

@@ -1,5 +1,6 @@
 //! The types' input and output as functions (`int4in`, `float8send`). Drivers choose their decoders by these names in `pg_type`.
 
+mod special;
 mod table;
 
 use storage::{Array, Datum};
@@ -10,6 +11,7 @@ use crate::types::{self, Type, oid};
 use crate::value::Oid;
 use crate::{SqlError, SqlResult, SqlState};
 
+pub(super) use special::FUNCTIONS as SPECIAL_FUNCTIONS;
 pub(super) use table::FUNCTIONS;
 
 fn send(context: &mut CallContext<'_>, value: &Datum) -> SqlResult<Vec<u8>> {

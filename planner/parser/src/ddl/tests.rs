@@ -62,11 +62,7 @@ fn missing_features_are_named() {
         ("ALTER GROUP g ADD USER u", "ALTER GROUP"),
         ("ALTER ROLE r REPLICATION", "role option REPLICATION"),
         ("ALTER SYSTEM SET work_mem = '1MB'", "ALTER SYSTEM"),
-        ("COMMENT ON TRIGGER g ON t IS 'x'", "COMMENT ON TRIGGER"),
-        (
-            "CREATE FUNCTION f() RETURNS int SECURITY DEFINER RETURN 1",
-            "SECURITY DEFINER",
-        ),
+        ("COMMENT ON RULE g ON t IS 'x'", "COMMENT ON RULE"),
         (
             "ALTER INDEX i SET TABLESPACE s",
             "ALTER INDEX other than RENAME TO and ATTACH PARTITION",
@@ -76,7 +72,6 @@ fn missing_features_are_named() {
         ("CREATE TABLE t OF u", "a typed table (CREATE TABLE OF)"),
         ("CREATE USER MAPPING FOR r SERVER s", "CREATE USER MAPPING"),
         ("DROP OPERATOR CLASS c USING btree", "DROP OPERATOR CLASS"),
-        ("GRANT SELECT (a) ON t TO r", "a privilege on columns"),
         ("GRANT USAGE ON LANGUAGE sql TO r", "a privilege ON LANGUAGE"),
     ] {
         let error = error(text);

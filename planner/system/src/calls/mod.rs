@@ -370,6 +370,10 @@ impl Calls<'_> {
         let of_routine = || self.catalog.routines.get(&id)?.comment.as_ref();
         let of_type = || self.catalog.types.get(&id)?.comment.as_ref();
         let of_extension = || {
+            if let Some(installed) = self.catalog.extension_by_id(id) {
+                return installed.comment.as_ref();
+            }
+
             self.catalog
                 .schemas
                 .values()

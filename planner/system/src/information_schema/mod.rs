@@ -248,48 +248,70 @@ fn sequences(rows: &mut Builder, context: &SystemContext<'_>) {
 
 /// Who may do what with tables and views, as far as it is the asking role's business.
 fn privileges(context: &SystemContext<'_>, mut visit: impl FnMut(&Relation, Values)) {
+    for relation in tables_of(context, ANY).filter(|relation| relation.kind != RelationKind::System) {
+        let acl = relation
+            .acl
+            .clone()
+            .unwrap_or_else(|| Acl::default_of(relation.guarded().class, relation.owner));
+        grants(context, relation, &acl, &mut visit);
+    }
+}
+
+fn grants(context: &SystemContext<'_>, relation: &Relation, acl: &Acl, mut visit: impl FnMut(&Relation, Values)) {
     let catalog = context.catalog;
     let me = catalog.role_id(&context.session.current_user());
     let is_mine = |role: u32| catalog.has_role(me, role);
-    for relation in tables_of(context, ANY).filter(|relation| relation.kind != RelationKind::System) {
-        let acl = relation.acl.clone();
-        let acl = acl.unwrap_or_else(|| Acl::default_of(relation.guarded().class, relation.owner));
-        for item in &acl.0 {
-            let is_public = item.grantee == acl::PUBLIC_ROLE;
-            if !(is_mine(item.grantor) || is_mine(item.grantee) || is_public) {
-                continue;
-            }
-            for privilege in acl::names(item.privileges) {
-                let is_grantable = item.grantee == relation.owner
-                    || acl::privilege(privilege).is_some_and(|bit| item.grantable & bit != 0);
-                let yes = |is_true| text(if is_true { "YES" } else { "NO" });
-                visit(
-                    relation,
-                    vec![
-                        ("grantor", role_name(context, item.grantor)),
-                        (
-                            "grantee",
-                            if is_public {
-                                text("PUBLIC")
-                            } else {
-                                role_name(context, item.grantee)
-                            },
-                        ),
-                        ("table_catalog", text(context.session.current_database())),
-                        ("table_schema", schema_name(context, relation.schema)),
-                        ("table_name", text(&relation.name)),
-                        ("privilege_type", text(privilege)),
-                        ("is_grantable", yes(is_grantable)),
-                        ("with_hierarchy", yes(privilege == "SELECT")),
-                    ],
-                );
-            }
+
+    for item in &acl.0 {
+        let is_public = item.grantee == acl::PUBLIC_ROLE;
+        if !(is_mine(item.grantor) || is_mine(item.grantee) || is_public) {
+            continue;
+        }
+        for privilege in acl::names(item.privileges) {
+            let is_grantable = item.grantee == relation.owner
+                || acl::privilege(privilege).is_some_and(|bit| item.grantable & bit != 0);
+            let yes = |is_true| text(if is_true { "YES" } else { "NO" });
+            visit(
+                relation,
+                vec![
+                    ("grantor", role_name(context, item.grantor)),
+                    (
+                        "grantee",
+                        if is_public {
+                            text("PUBLIC")
+                        } else {
+                            role_name(context, item.grantee)
+                        },
+                    ),
+                    ("table_catalog", text(context.session.current_database())),
+                    ("table_schema", schema_name(context, relation.schema)),
+                    ("table_name", text(&relation.name)),
+                    ("privilege_type", text(privilege)),
+                    ("is_grantable", yes(is_grantable)),
+                    ("with_hierarchy", yes(privilege == "SELECT")),
+                ],
+            );
         }
     }
 }
 
-/// A column has the privileges of its table, as far as columns can have them.
+/// A column has its own privileges, and those of its table that columns can have.
 fn column_privileges(rows: &mut Builder, context: &SystemContext<'_>) {
+    for relation in tables_of(context, ANY) {
+        for (column, acl) in relation
+            .live_columns()
+            .filter_map(|(_, column)| Some((column, column.column_acl.as_ref()?)))
+        {
+            grants(context, relation, acl, |_, values| {
+                rows.row(
+                    values
+                        .into_iter()
+                        .filter(|(name, _)| *name != "with_hierarchy")
+                        .chain([("column_name", text(&column.name))]),
+                );
+            });
+        }
+    }
     privileges(context, |relation, mut values| {
         values.retain(|(name, _)| *name != "with_hierarchy");
         let is_of_columns = values.iter().any(|value| {

@@ -159,7 +159,9 @@ pub fn is_portable(function: &'static Function) -> bool {
         .system_functions
         .iter()
         .any(|known| known.oid == function.oid);
-    is_built_in && !is_of_system && function.volatility != Volatility::Volatile
+    // Some of these read other settings, and a node of version 17 has none of them.
+    let is_special = crate::special::is_special_function(function);
+    is_built_in && !is_of_system && !is_special && function.volatility != Volatility::Volatile
 }
 
 /// Operators of a symbol, prefix ones (`left` is 0) included.
@@ -201,7 +203,12 @@ fn order_type(type_oid: u32) -> u32 {
         | oid::REGTYPE
         | oid::REGNAMESPACE
         | oid::REGROLE
-        | oid::REGCOLLATION => oid::OID,
+        | oid::REGCOLLATION
+        | oid::REGCONFIG
+        | oid::REGDICTIONARY => oid::OID,
+        oid::CIDR => oid::INET,
+        other if crate::range::element_as(oid::ANYRANGE, other).is_some() => oid::ANYRANGE,
+        other if crate::range::family_of(other).is_some() => oid::ANYMULTIRANGE,
         oid::UNKNOWN | oid::CSTRING | oid::PG_NODE_TREE => oid::TEXT,
         oid::INT2VECTOR => oid::ANYARRAY,
         // A table's row type orders as an anonymous record.

@@ -8,6 +8,7 @@ mod joins;
 mod json_paths;
 mod random;
 mod rows_read;
+mod text_search;
 mod vectors;
 
 use tokio_postgres::{Client, SimpleQueryMessage};

@@ -131,6 +131,17 @@ impl Binder<'_> {
     /// Subscripts of an array or of jsonb.
     pub(in crate::bind) fn bind_subscripts(&mut self, base: Expr, subscripts: &[&sql::Subscript]) -> SqlResult<Expr> {
         let position = base.position;
+        if let (oid::POINT, [sql::Subscript::Index { index }], [function]) =
+            (base.ty.oid, subscripts, crate::functions::by_name("point_subscript"))
+        {
+            let index = self.bind_expr(index)?;
+            let args = vec![base, self.coerce_implicit(index, Type::INT4)?];
+            return Ok(Expr {
+                kind: ExprKind::Call { function, args },
+                ty: Type::FLOAT8,
+                position,
+            });
+        }
         if base.ty.oid == oid::JSONB {
             let mut bound = Vec::with_capacity(subscripts.len());
             for subscript in subscripts {

@@ -122,6 +122,24 @@ impl Binder<'_> {
         crate::bind::YIELDING.contains(&name) && !self.catalog.routines_named(self.session, None, name).is_empty()
     }
 
+    /// Leaves out the functions of an extension that the database has not created, and adds those of one in a named schema.
+    fn apply_extensions(&self, name: &str, schema: Option<&str>, found: &mut Cow<'static, [&'static Function]>) {
+        use crate::types::extension::Extension;
+        let all = functions::by_name(name);
+        let owner = match name {
+            // pgcrypto has it too.
+            "gen_random_uuid" if schema.is_some_and(|schema| schema != PG_CATALOG) => Some(Extension::Pgcrypto),
+            _ => all.first().and_then(|function| Extension::owning(function.oid)),
+        };
+        if let Some(owner) = owner {
+            let home = self.catalog.extension(self.session, owner);
+            // Stored SQL names every built-in function with pg_catalog.
+            let is_meant =
+                home.is_some_and(|(home, _)| schema.is_none_or(|schema| schema == home.name || schema == PG_CATALOG));
+            *found = Cow::Borrowed(if is_meant { all } else { &[] });
+        }
+    }
+
     /// The functions of a name: built-in ones, and those users defined in a schema or along the search path.
     fn functions_named(&self, name: &str, schema: Option<&str>) -> Cow<'static, [&'static Function]> {
         let built_in = match schema {
@@ -141,6 +159,7 @@ impl Binder<'_> {
                 Some(_) => {}
             }
         }
+        self.apply_extensions(name, schema, &mut built_in);
         if self.catalog.routines.is_empty() || schema == Some(PG_CATALOG) {
             return built_in;
         }

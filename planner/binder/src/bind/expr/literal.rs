@@ -22,8 +22,11 @@ impl Binder<'_> {
             sql::Value::Boolean(value) => (Datum::Bool(*value), Type::BOOL),
             sql::Value::Null => (Datum::Null, Type::UNKNOWN),
             sql::Value::Placeholder(name) => return self.bind_parameter(name, position),
-            sql::Value::SingleQuotedByteStringLiteral(_) | sql::Value::HexStringLiteral(_) => {
-                return Err(SqlError::unsupported("a bit string literal").at(position));
+            sql::Value::SingleQuotedByteStringLiteral(digits) => {
+                (crate::types::bits::parse(digits)?, Type::new(oid::BIT))
+            }
+            sql::Value::HexStringLiteral(digits) => {
+                (crate::types::bits::parse(&format!("x{digits}"))?, Type::new(oid::BIT))
             }
             other => return Err(SqlError::unsupported(format_args!("the literal {other}")).at(position)),
         };

@@ -213,8 +213,9 @@ impl Binder<'_> {
     /// The operator a name means for operand types (PostgreSQL manual, section 10.2).
     pub(in crate::bind) fn choose_operator(&self, name: &str, left: u32, right: u32) -> SqlResult<OperatorChoice> {
         let operators = functions::operators(name);
-        let exists = |operator: &Operator| {
-            operator.left != types::oid::VECTOR || self.catalog.vector_schema(self.session).is_some()
+        let exists = |operator: &Operator| match types::extension::Extension::owning(operator.oid) {
+            Some(owner) => self.catalog.extension(self.session, owner).is_some(),
+            None => operator.left != types::oid::VECTOR || self.catalog.vector_schema(self.session).is_some(),
         };
         let binary = operators
             .iter()
@@ -265,6 +266,17 @@ impl Binder<'_> {
             return Ok(match parts.as_slice() {
                 [name] => name.clone(),
                 [schema, name] if schema == "pg_catalog" => name.clone(),
+                [schema, name]
+                    if functions::operators(name)
+                        .iter()
+                        .filter_map(|operator| {
+                            self.catalog
+                                .extension(self.session, types::extension::Extension::owning(operator.oid)?)
+                        })
+                        .any(|(home, _)| home.name == *schema) =>
+                {
+                    name.clone()
+                }
                 [schema, name]
                     if self
                         .catalog

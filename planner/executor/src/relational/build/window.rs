@@ -86,7 +86,7 @@ impl Expressions<'_, '_> {
     fn window_call(&mut self, call: &WindowCall) -> SqlResult<WindowProgram> {
         let function = call.call.function;
         let kind = match function.body {
-            Body::Aggregate(_) => WindowKind::Aggregate(self.aggregate(&call.call)?),
+            Body::Aggregate(_) | Body::Routine => WindowKind::Aggregate(self.aggregate(&call.call)?),
             _ => WindowKind::by_name(function.name)
                 .ok_or_else(|| internal(&format!("{} is not a window function", function.name)))?,
         };

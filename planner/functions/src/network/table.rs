@@ -1,0 +1,75 @@
+//! The table of the functions of IP and MAC addresses.
+
+use std::cmp::Ordering;
+
+use super::*;
+use crate::Function;
+use crate::aggregate::Extreme;
+use crate::call::{binary, by_order, unary};
+use crate::define::{aggregate, scalar};
+use crate::types::oid::*;
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Function] = &[
+    scalar(598, "abbrev", &[INET], TEXT, |_, a| unary(|x: Address| x.text(false), a)),
+    scalar(599, "abbrev", &[CIDR], TEXT, |_, a| unary(abbreviate, a)),
+    scalar(605, "set_masklen", &[INET, INT4], INET, |_, a| binary(with_length, a)),
+    scalar(635, "set_masklen", &[CIDR, INT4], CIDR, |_, a| binary(|x: Address, y: i32| with_length(x, y).map(Address::network), a)),
+    scalar(683, "network", &[INET], CIDR, |_, a| unary(Address::network, a)),
+    scalar(696, "netmask", &[INET], INET, |_, a| unary(|x: Address| single(x, !x.host_mask()), a)),
+    scalar(697, "masklen", &[INET], INT4, |_, a| unary(|x: Address| i32::from(x.length), a)),
+    scalar(698, "broadcast", &[INET], INET, |_, a| unary(|x: Address| Address { bits: x.bits | x.host_mask(), ..x }, a)),
+    scalar(699, "host", &[INET], TEXT, |_, a| unary(Address::host, a)),
+    scalar(711, "family", &[INET], INT4, |_, a| unary(|x: Address| if x.width == 32 { 4 } else { 6 }, a)),
+    scalar(730, "text", &[INET], TEXT, |_, a| unary(|x: Address| x.text(true), a)),
+    scalar(753, "trunc", &[MACADDR], MACADDR, |_, a| unary(|x: &[u8]| each_byte(x, |at, byte| if at < 3 { byte } else { 0 }), a)),
+    scalar(830, "macaddr_eq", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_eq)),
+    scalar(831, "macaddr_lt", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_lt)),
+    scalar(832, "macaddr_le", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_le)),
+    scalar(833, "macaddr_gt", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_gt)),
+    scalar(834, "macaddr_ge", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_ge)),
+    scalar(835, "macaddr_ne", &[MACADDR, MACADDR], BOOL, |_, a| by_order(a, Ordering::is_ne)),
+    scalar(836, "macaddr_cmp", &[MACADDR, MACADDR], INT4, |_, a| by_order(a, |order| order as i32)),
+    scalar(920, "network_eq", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_eq)),
+    scalar(921, "network_lt", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_lt)),
+    scalar(922, "network_le", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_le)),
+    scalar(923, "network_gt", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_gt)),
+    scalar(924, "network_ge", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_ge)),
+    scalar(925, "network_ne", &[INET, INET], BOOL, |_, a| by_order(a, Ordering::is_ne)),
+    scalar(926, "network_cmp", &[INET, INET], INT4, |_, a| by_order(a, |order| order as i32)),
+    scalar(927, "network_sub", &[INET, INET], BOOL, |_, a| binary(|x: Address, y: Address| y.covers(x) && x.length > y.length, a)),
+    scalar(928, "network_subeq", &[INET, INET], BOOL, |_, a| binary(|x: Address, y: Address| y.covers(x), a)),
+    scalar(929, "network_sup", &[INET, INET], BOOL, |_, a| binary(|x: Address, y: Address| x.covers(y) && y.length > x.length, a)),
+    scalar(930, "network_supeq", &[INET, INET], BOOL, |_, a| binary(Address::covers, a)),
+    scalar(1362, "hostmask", &[INET], INET, |_, a| unary(|x: Address| single(x, x.host_mask()), a)),
+    scalar(1715, "cidr", &[INET], CIDR, |_, a| unary(Address::network, a)),
+    scalar(2627, "inetnot", &[INET], INET, |_, a| unary(|x: Address| Address { bits: !x.bits & x.all(), ..x }, a)),
+    scalar(2628, "inetand", &[INET, INET], INET, |_, a| binary(|x: Address, y: Address| combine("AND", x, y, x.bits & y.bits), a)),
+    scalar(2629, "inetor", &[INET, INET], INET, |_, a| binary(|x: Address, y: Address| combine("OR", x, y, x.bits | y.bits), a)),
+    scalar(2630, "inetpl", &[INET, INT8], INET, |_, a| binary(|x: Address, y: i64| offset(x, y.into()), a)),
+    scalar(2631, "int8pl_inet", &[INT8, INET], INET, |_, a| binary(|x: i64, y: Address| offset(y, x.into()), a)),
+    scalar(2632, "inetmi_int8", &[INET, INT8], INET, |_, a| binary(|x: Address, y: i64| offset(x, -i128::from(y)), a)),
+    scalar(2633, "inetmi", &[INET, INET], INT8, |_, a| binary(distance, a)),
+    scalar(3144, "macaddr_not", &[MACADDR], MACADDR, |_, a| unary(|x: &[u8]| each_byte(x, |_, byte| !byte), a)),
+    scalar(3145, "macaddr_and", &[MACADDR, MACADDR], MACADDR, |_, a| binary(|x: &[u8], y: &[u8]| each_byte(x, |at, byte| byte & y[at]), a)),
+    scalar(3146, "macaddr_or", &[MACADDR, MACADDR], MACADDR, |_, a| binary(|x: &[u8], y: &[u8]| each_byte(x, |at, byte| byte | y[at]), a)),
+    scalar(3551, "network_overlap", &[INET, INET], BOOL, |_, a| binary(|x: Address, y: Address| x.covers(y) || y.covers(x), a)),
+    aggregate(3564, "max", &[INET], INET, |types| Box::new(Extreme::new(types, true))),
+    aggregate(3565, "min", &[INET], INET, |types| Box::new(Extreme::new(types, false))),
+    scalar(4063, "inet_merge", &[INET, INET], CIDR, |_, a| binary(merge, a)),
+    scalar(4071, "inet_same_family", &[INET, INET], BOOL, |_, a| binary(|x: Address, y: Address| x.width == y.width, a)),
+    scalar(4112, "trunc", &[MACADDR8], MACADDR8, |_, a| unary(|x: &[u8]| each_byte(x, |at, byte| if at < 3 { byte } else { 0 }), a)),
+    scalar(4113, "macaddr8_eq", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_eq)),
+    scalar(4114, "macaddr8_lt", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_lt)),
+    scalar(4115, "macaddr8_le", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_le)),
+    scalar(4116, "macaddr8_gt", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_gt)),
+    scalar(4117, "macaddr8_ge", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_ge)),
+    scalar(4118, "macaddr8_ne", &[MACADDR8, MACADDR8], BOOL, |_, a| by_order(a, Ordering::is_ne)),
+    scalar(4119, "macaddr8_cmp", &[MACADDR8, MACADDR8], INT4, |_, a| by_order(a, |order| order as i32)),
+    scalar(4120, "macaddr8_not", &[MACADDR8], MACADDR8, |_, a| unary(|x: &[u8]| each_byte(x, |_, byte| !byte), a)),
+    scalar(4121, "macaddr8_and", &[MACADDR8, MACADDR8], MACADDR8, |_, a| binary(|x: &[u8], y: &[u8]| each_byte(x, |at, byte| byte & y[at]), a)),
+    scalar(4122, "macaddr8_or", &[MACADDR8, MACADDR8], MACADDR8, |_, a| binary(|x: &[u8], y: &[u8]| each_byte(x, |at, byte| byte | y[at]), a)),
+    scalar(4123, "macaddr8", &[MACADDR], MACADDR8, |_, a| unary(|x: &[u8]| mac(MACADDR8, x), a)),
+    scalar(4124, "macaddr", &[MACADDR8], MACADDR, |_, a| unary(to_six_bytes, a)),
+    scalar(4125, "macaddr8_set7bit", &[MACADDR8], MACADDR8, |_, a| unary(|x: &[u8]| each_byte(x, |at, byte| if at == 0 { byte | 2 } else { byte }), a)),
+];

@@ -1,0 +1,63 @@
+//! The table of the functions of input and output of the types of `types::special`.
+
+use super::{input, internal, modifier_input, modifier_output, output, send};
+use crate::Function;
+use crate::call::unary_with;
+use crate::define::scalar;
+use crate::types::oid::*;
+
+#[rustfmt::skip]
+pub(crate) static FUNCTIONS: &[Function] = &[
+    scalar(117, "point_in", &[CSTRING], POINT, input),
+    scalar(118, "point_out", &[POINT], CSTRING, output),
+    scalar(436, "macaddr_in", &[CSTRING], MACADDR, input),
+    scalar(437, "macaddr_out", &[MACADDR], CSTRING, output),
+    scalar(886, "cash_in", &[CSTRING], MONEY, input).stable(),
+    scalar(887, "cash_out", &[MONEY], CSTRING, output).stable(),
+    scalar(910, "inet_in", &[CSTRING], INET, input),
+    scalar(911, "inet_out", &[INET], CSTRING, output),
+    scalar(1267, "cidr_in", &[CSTRING], CIDR, input),
+    scalar(1427, "cidr_out", &[CIDR], CSTRING, output),
+    scalar(1564, "bit_in", &[CSTRING, OID, INT4], BIT, input),
+    scalar(1565, "bit_out", &[BIT], CSTRING, output),
+    scalar(1579, "varbit_in", &[CSTRING, OID, INT4], VARBIT, input),
+    scalar(1580, "varbit_out", &[VARBIT], CSTRING, output),
+    scalar(2428, "point_recv", &[INTERNAL], POINT, internal),
+    scalar(2429, "point_send", &[POINT], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2456, "bit_recv", &[INTERNAL, OID, INT4], BIT, internal),
+    scalar(2457, "bit_send", &[BIT], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2458, "varbit_recv", &[INTERNAL, OID, INT4], VARBIT, internal),
+    scalar(2459, "varbit_send", &[VARBIT], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2492, "cash_recv", &[INTERNAL], MONEY, internal),
+    scalar(2493, "cash_send", &[MONEY], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2494, "macaddr_recv", &[INTERNAL], MACADDR, internal),
+    scalar(2495, "macaddr_send", &[MACADDR], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2496, "inet_recv", &[INTERNAL], INET, internal),
+    scalar(2497, "inet_send", &[INET], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2498, "cidr_recv", &[INTERNAL], CIDR, internal),
+    scalar(2499, "cidr_send", &[CIDR], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(2902, "varbittypmodin", &[CSTRING_ARRAY], INT4, |_, a| modifier_input(VARBIT, a)),
+    scalar(2919, "bittypmodin", &[CSTRING_ARRAY], INT4, |_, a| modifier_input(BIT, a)),
+    scalar(2920, "bittypmodout", &[INT4], CSTRING, |_, a| modifier_output(BIT, a)),
+    scalar(2921, "varbittypmodout", &[INT4], CSTRING, |_, a| modifier_output(VARBIT, a)),
+    scalar(3446, "macaddr8_recv", &[INTERNAL], MACADDR8, internal),
+    scalar(3447, "macaddr8_send", &[MACADDR8], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(3610, "tsvectorin", &[CSTRING], TSVECTOR, input),
+    scalar(3611, "tsvectorout", &[TSVECTOR], CSTRING, output),
+    scalar(3612, "tsqueryin", &[CSTRING], TSQUERY, input),
+    scalar(3613, "tsqueryout", &[TSQUERY], CSTRING, output),
+    scalar(3638, "tsvectorsend", &[TSVECTOR], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(3639, "tsvectorrecv", &[INTERNAL], TSVECTOR, internal),
+    scalar(3640, "tsquerysend", &[TSQUERY], BYTEA, |c, a| unary_with(send, c, a)),
+    scalar(3641, "tsqueryrecv", &[INTERNAL], TSQUERY, internal),
+    scalar(3834, "range_in", &[CSTRING, OID, INT4], ANYRANGE, input).stable(),
+    scalar(3835, "range_out", &[ANYRANGE], CSTRING, output).stable(),
+    scalar(3836, "range_recv", &[INTERNAL, OID, INT4], ANYRANGE, internal).stable(),
+    scalar(3837, "range_send", &[ANYRANGE], BYTEA, |c, a| unary_with(send, c, a)).stable(),
+    scalar(4110, "macaddr8_in", &[CSTRING], MACADDR8, input),
+    scalar(4111, "macaddr8_out", &[MACADDR8], CSTRING, output),
+    scalar(4231, "multirange_in", &[CSTRING, OID, INT4], ANYMULTIRANGE, input).stable(),
+    scalar(4232, "multirange_out", &[ANYMULTIRANGE], CSTRING, output).stable(),
+    scalar(4233, "multirange_recv", &[INTERNAL, OID, INT4], ANYMULTIRANGE, internal).stable(),
+    scalar(4234, "multirange_send", &[ANYMULTIRANGE], BYTEA, |c, a| unary_with(send, c, a)).stable(),
+];
