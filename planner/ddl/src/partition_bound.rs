@@ -409,7 +409,7 @@ impl Ddl<'_> {
 }
 
 fn check_class(ty: Type) -> SqlResult<()> {
-    if matches!(ty.oid, oid::JSON | oid::XML | oid::UNKNOWN) {
+    if matches!(ty.oid, oid::JSON | oid::XML | oid::POINT | oid::UNKNOWN) {
         return Err(SqlError::new(
             SqlState::UNDEFINED_OBJECT,
             format!(
