@@ -8,7 +8,7 @@
 //!        ▼ simple.rs     ▼ extended.rs                   │
 //!      Session ── answers ──► deliver.rs ──► Outbox ─────┘
 //! ```
-//! While a statement runs, [`guard`] watches for its cancel request, its timeout, and a client that is gone.
+//! While a statement runs, `guard` watches for its cancel request, its timeout, and a client that is gone.
 //!
 //! Invariants
 //!  K1  A statement's error ends the statement; only a broken stream or FATAL ends the connection.

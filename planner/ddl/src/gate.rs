@@ -47,12 +47,12 @@ const SINCE_18: &[&str] = &[
     "::TSQUERY",
     "::BIT",
     "::VARBIT",
-    "::POINT",
     "AS TSVECTOR",
     "AS TSQUERY",
     "AS BIT",
     "AS VARBIT",
-    "AS POINT",
+    "B'0",
+    "B'1",
 ];
 
 /// Whether a stored definition has a type that came with version 18, or calls a function that did.
@@ -65,20 +65,17 @@ fn has_special_type(text: &str) -> bool {
             .iter()
             .all(|function| is_special_function(function) && Extension::owning(function.oid).is_none())
     };
-    let calls = |name: &str| {
-        let mut places = text
-            .match_indices(&format!("{name}("))
-            .chain(text.match_indices(&format!("{name}\\\"(")))
-            .map(|(at, _)| at)
-            .collect::<Vec<_>>()
-            .into_iter();
-        places.any(|at| !text[..at].ends_with(|letter: char| letter.is_alphanumeric() || letter == '_'))
+    let has_type = |info: &types::TypeInfo| {
+        let is_named = |rest: &str| !rest.starts_with(|letter: char| letter.is_alphanumeric() || letter == '_');
+        text.contains(&format!("\"oid\":{},", info.oid))
+            || text.split(&format!("pg_catalog.{}", info.name)).skip(1).any(is_named)
     };
-    types.any(|info| {
-        text.contains(&format!("\"oid\":{},", info.oid)) || text.contains(&format!("\\\"pg_catalog\\\".{}", info.name))
-    }) || functions::all()
-        .iter()
-        .any(|function| is_new(function.name) && calls(function.name))
+    let calls = |name: &str| is_new(name) && text.contains(&format!("pg_catalog.\\\"{name}\\\"("));
+    let has_hex_bits = text
+        .split("X'")
+        .skip(1)
+        .any(|rest| rest.starts_with(|digit: char| digit.is_ascii_hexdigit()));
+    has_hex_bits || types.any(has_type) || functions::all().iter().any(|function| calls(function.name))
 }
 
 fn needs(version: Version) -> SqlError {

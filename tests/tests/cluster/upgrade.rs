@@ -173,6 +173,7 @@ async fn stores_nothing_new(cluster: &Cluster, node: usize) -> Result<()> {
         "CREATE VIEW shown AS SELECT JSON_OBJECT('a': 1)",
         "CREATE EXTENSION vector",
         "CREATE EXTENSION pgcrypto",
+        "CREATE VIEW shown AS SELECT X'1f'::int",
         "ALTER TABLE gated ADD addr inet",
         "ALTER TABLE gated ENABLE ROW LEVEL SECURITY",
         "CREATE VIEW shown AS SELECT '::1'::inet::text",

@@ -38,6 +38,13 @@ async fn vote(node: &Arc<Node>) -> (u64, JoinHandle<Result<u64, TxnError>>) {
     panic!("nothing commits in parallel");
 }
 
+/// A transaction is in progress until its coordinator counts as dead, even if a poll has committed it by then.
+async fn outlast_coordinator(node: &Node, id: u64) {
+    while node.outcome(id).await == Ok(Some(TransactionOutcome::InProgress)) {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
 async fn expect_committed(node: &Arc<Node>, id: u64) {
     for name in NAMES {
         assert_eq!(value(node, name).await, Some(2), "{name}");
@@ -61,6 +68,7 @@ async fn logged_votes_commit_without_their_coordinator() {
     let cluster = Cluster::new().await;
     let (id, _commit) = vote(cluster.bystander().await).await;
     cluster.network.isolate(3);
+    outlast_coordinator(&cluster.nodes[0], id).await;
     expect_committed(&cluster.nodes[0], id).await;
 }
 
@@ -75,6 +83,7 @@ async fn logged_votes_commit_without_their_coordinator_and_their_leaders() {
     while !(1..=3).all(|shard| survivor.leads(shard) || cluster.nodes[2].leads(shard)) {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
+    outlast_coordinator(survivor, id).await;
     expect_committed(survivor, id).await;
     // The poll has found the timestamp that the client is told.
     node.inner.resumed.notify_one();

@@ -9,6 +9,9 @@ use crate::types::Severity;
 use crate::types::search::{Connective, Document, Position, Query, Term, Weight};
 use crate::{CallContext, SqlError, SqlResult, SqlState};
 
+/// The positions of a lexeme that are kept from a text: one fewer than a `tsvector` can hold, as in PostgreSQL.
+const OCCURRENCES_MAX: usize = 255;
+
 /// `to_tsvector` of text or JSON, and `json_to_tsvector`.
 pub(super) fn document(context: &CallContext<'_>, args: &[Datum]) -> SqlResult<Document> {
     let (language, args) = Language::of_call(context, args)?;
@@ -34,6 +37,10 @@ pub(super) fn document(context: &CallContext<'_>, args: &[Datum]) -> SqlResult<D
         // A gap keeps a phrase from matching across two values.
         before += count + u32::from(has_any);
     }
+    document
+        .0
+        .values_mut()
+        .for_each(|positions| positions.truncate(OCCURRENCES_MAX));
     Ok(document)
 }
 
