@@ -134,7 +134,7 @@ CREATE PROCEDURE inn.rename(n int, new_name text) LANGUAGE plpgsql AS $$
 BEGIN UPDATE inn.guest SET name = new_name WHERE id = n; END $$;
 CREATE FUNCTION inn.name_of(n int) RETURNS text BEGIN ATOMIC SELECT name FROM inn.guest WHERE id = n; END;
 CREATE AGGREGATE inn.glue(text) (sfunc = textcat, stype = text, initcond = '>');
-CREATE VIEW inn.near WITH (security_invoker, security_barrier) AS SELECT id, addr << '::/0' AS is_near FROM inn.guest;
+CREATE VIEW inn.near WITH (security_barrier, security_invoker) AS SELECT id, addr << '::/0' AS is_near FROM inn.guest;
 ALTER TABLE inn.guest ENABLE ROW LEVEL SECURITY;
 CREATE POLICY some_rows ON inn.guest AS RESTRICTIVE FOR UPDATE USING (id < 5) WITH CHECK (edits < 9);
 GRANT SELECT (id), UPDATE (name) ON inn.guest TO PUBLIC;
