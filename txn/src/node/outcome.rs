@@ -20,10 +20,12 @@ use crate::replica::command::{Decision, DecisionRecord, TransactionId};
 use crate::replica::machine::records::{self, Record};
 use crate::replica::shard::Shard;
 use crate::routing::placement::META;
-use crate::timestamp::oracle::COUNTER_BITS;
+use crate::timestamp::oracle::{COUNTER_BITS, clock_ms};
 
 /// How long a shard waits for a commit in flight, before it says that the transaction is in progress.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(2);
+/// How far another node's clock, and so its horizon, is allowed for being ahead.
+const CLOCK_SKEW_MS_MAX: u64 = 60_000;
 
 /// What became of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +52,10 @@ impl Node {
         if self.may_run(id).await {
             return Ok(Some(TransactionOutcome::InProgress));
         }
+        // An anchor that has forgotten a COMMIT answers a stale question with ABORT, and the asking shard records that. So once a
+        // horizon may have passed the transaction, ABORT counts only if none has.
+        let is_recent = super::housekeeping::horizon_ms(inner, clock_ms() + CLOCK_SKEW_MS_MAX) <= began_ms(id);
+        let mut is_aborted = false;
         let (mut is_remembered, mut is_pending, mut unreached) = (true, false, None);
         let shards = std::iter::once(META).chain(inner.placement.map().all());
         let asked = shards.map(|shard| async move { inner.leader(shard).last_outcome(id).await });
@@ -66,6 +72,7 @@ impl Node {
             match found {
                 // The anchor may know already what others wait to hear.
                 Some(TransactionOutcome::InProgress) => is_pending = true,
+                Some(TransactionOutcome::Aborted) if !is_recent => is_aborted = true,
                 Some(TransactionOutcome::Committed | TransactionOutcome::Aborted) => return Ok(found),
                 None => {}
             }
@@ -74,7 +81,7 @@ impl Node {
         if let Some(error) = unreached {
             return Err(error);
         }
-        Ok(match (is_pending, is_remembered) {
+        Ok(match (is_pending && !is_aborted, is_remembered) {
             (true, _) => Some(TransactionOutcome::InProgress),
             (false, true) => Some(TransactionOutcome::Aborted),
             (false, false) => None,

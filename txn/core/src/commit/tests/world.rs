@@ -365,7 +365,7 @@ impl World {
 
     /// What holds at every moment (P1, P2, P3).
     pub(super) fn check(&self) {
-        for (&txn, (_, plan)) in &self.attempts {
+        for (&txn, (attempt, plan)) in &self.attempts {
             let outcomes: Vec<(ShardId, Decision)> = self
                 .shards
                 .iter()
@@ -377,6 +377,14 @@ impl World {
                 "P1: t{txn} ends as {outcomes:?}"
             );
             let committed = outcomes.iter().any(|(_, outcome)| *outcome != Decision::Abort);
+            // A stale question gets ABORT from an anchor that has forgotten. `Node::outcome` trusts no ABORT then.
+            let is_forgotten =
+                || !plan.is_parallel && self.shards[&plan.written[0]].durable.horizon_ms > attempt.started_ms;
+            let has_tombstone = outcomes.iter().any(|(id, _)| self.shards[id].durable.of(txn).tombstone);
+            assert!(
+                !(committed && has_tombstone) || is_forgotten(),
+                "a shard that committed remembers ABORT"
+            );
             match self.answers.get(&txn) {
                 Some(Answer::Committed(0)) => assert!(plan.written.is_empty(), "P2: t{txn} wrote"),
                 Some(Answer::Committed(timestamp)) => {
@@ -529,14 +537,6 @@ impl Durable {
         if is_parallel && verdict == OnFinish::Commit {
             known.decision = Some(decision);
         }
-        assert!(
-            !known.tombstone
-                || self
-                    .outcome
-                    .get(&attempt.txn)
-                    .is_none_or(|outcome| *outcome == Decision::Abort),
-            "a shard that committed remembers ABORT"
-        );
         if was_prepared {
             let before = self.outcome.insert(attempt.txn, decision);
             let decided = self.decisions.get(&attempt.txn).map(|(_, decided, _)| *decided);
