@@ -16,5 +16,10 @@ async fn a_users_type_hides_a_newer_built_in_one() -> Result<()> {
     client.batch_execute(setup).await?;
     let query = "SELECT concat_ws(' ', before.amount, after.amount, net, 2::pg_catalog.money) FROM before, after";
     assert_eq!(rows(&client, query).await?, ["$1.50 1.500 lan $2.00"]);
+    client
+        .batch_execute("CREATE FUNCTION to_tsvector(text) RETURNS text RETURN 'mine'")
+        .await?;
+    let query = "SELECT concat_ws(' ', to_tsvector('a'), to_tsvector('simple', 'a'), trunc('1.5'))";
+    assert_eq!(rows(&client, query).await?, ["mine 'a':1 1"]);
     server.stop()
 }

@@ -84,8 +84,8 @@ pub use statement::{BoundStatement, OverRelation, Purpose, StatementKind};
 pub use trigger::TriggerCondition;
 pub use variables::{VariableUse, Variables};
 
-/// Built-in functions that a user's function of the same name hides. Neither PostgreSQL 15 nor the first release has them, so
-/// applications may have defined them in their own way.
+/// Built-in functions that a user's function of the same name hides. The first release lacks them, so applications
+/// may have defined them in their own way.
 pub(crate) const YIELDING: [&str; 19] = [
     "daterange",
     "int4range",

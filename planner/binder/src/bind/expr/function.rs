@@ -52,6 +52,11 @@ struct Target {
     order: Option<Vec<Option<usize>>>,
 }
 
+/// Whether a built-in function came with version 18. It must not change what an older call means.
+fn is_newer(function: &Function) -> bool {
+    !function.is_routine() && crate::types::special::is_special_function(function)
+}
+
 impl Binder<'_> {
     /// Resolves and converts a call.
     ///
@@ -91,7 +96,15 @@ impl Binder<'_> {
                     self.mean_call(open, None);
                     return Ok(FunctionChoice::Cast(ty));
                 }
-                candidate::choose(&inputs, &candidates)
+                candidate::choose(&inputs, &candidates).or_else(|no| {
+                    // `trunc($1)` was not ambiguous before there were MAC addresses, and keeps its meaning.
+                    let older: Vec<_> = candidates
+                        .iter()
+                        .filter(|one| !is_newer(one.target.function))
+                        .cloned()
+                        .collect();
+                    candidate::choose(&inputs, &older).map_err(|_| no)
+                })
             }
         };
         if let Ok(candidate) = &chosen
@@ -169,6 +182,7 @@ impl Binder<'_> {
             false => built_in.into_owned(),
         };
         for function in own {
+            found.retain(|known| !(is_newer(known) && known.args == function.args));
             // The schema that is looked into first hides what has the same arguments in others.
             if !found.iter().any(|known| known.args == function.args) {
                 found.push(function);
