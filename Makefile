@@ -5,7 +5,7 @@ SHELL := /bin/bash
 DATA ?= ./cambium-data
 CLUSTER_DATA ?= ./cambium-cluster
 
-.PHONY: run cluster test bench soak package server console install
+.PHONY: run cluster test applications bench soak package server console install
 
 run: server
 	@. scripts/env
@@ -19,6 +19,11 @@ cluster: server
 
 test: install
 	scripts/test
+
+# Real PostgreSQL applications, unmodified. It rewrites their table in docs/compatibility.md.
+applications: server
+	@. scripts/env
+	CAMBIUM_PROFILE=release scripts/applications --write
 
 bench: install
 	scripts/bench
