@@ -58,4 +58,4 @@ def run(job: Job) -> None:
 PROGRAM = Program(
     name="psql and pg_dump", version=VERSION, registry="conda-forge",
     scenario=r"the `\d` commands, a parallel dump, pg_restore, pg_dumpall of roles",
-    install=from_conda_forge(f"postgresql={VERSION}"), run=run, is_quick=True)
+    install=from_conda_forge(f"postgresql={VERSION}"), run=run)

@@ -26,4 +26,4 @@ def run(job: Job) -> None:
 PROGRAM = Program(
     name="psqlODBC", version=VERSION, registry="Debian",
     scenario="catalog functions, parameters, escapes, transactions, batched and updatable cursors",
-    install=install, run=run, is_quick=True)
+    install=install, run=run)
