@@ -8,6 +8,7 @@ mod locks;
 mod orders;
 mod pgbench_tables;
 mod queue;
+mod routines;
 mod scan;
 mod shop;
 mod summary;
@@ -177,7 +178,7 @@ fn compile_shim(folder: &std::path::Path, microseconds: u64) -> Result<Shim> {
 /// # Errors
 /// The first that a workload met.
 pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
-    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 19] = [
+    let families: [(&str, fn(&Plan, &mut Report) -> Result<()>); 20] = [
         ("pgbench", pgbench_tables::run),
         ("documents", documents::run),
         ("documents at a slower flush", documents::run_slow),
@@ -188,6 +189,7 @@ pub fn run(plan: &Plan, report: &mut Report) -> Result<()> {
         ("tpch", tpch::run),
         ("tenfold", tenfold::run),
         ("queue", queue::run),
+        ("routines", routines::run),
         ("sysbench", sysbench::run),
         ("tpcc", orders::run),
         ("locks", locks::run),

@@ -10,9 +10,6 @@ use crate::report::Report;
 use crate::server::Server;
 
 const BUDGET_MEBIBYTES: u64 = 512;
-/// A query that answers faster than this is repeated for a second.
-const QUICK_SECONDS: f64 = 0.1;
-
 /// Reports how many times as long each piece of work takes at ten times the size, and the peaks of memory.
 ///
 /// # Errors
@@ -55,14 +52,13 @@ fn at_scale(plan: &Plan, scale: usize) -> Result<Outcome> {
     }
     seconds.push(("loading the shop".to_owned(), time(|| shop::fill(&server, scale))?));
     for (name, query) in shop::queries()? {
-        let mut taken = time(|| server.sql(&query).map(drop))?;
-        if taken < QUICK_SECONDS {
-            let load = Load {
-                length: Length::Seconds(1),
-                ..plan.load(1, "simple", Script::Text(query))
-            };
-            taken = pgbench::run(&server, &load)?.rate.recip();
-        }
+        // The first run fills the caches. Both sizes are timed in both ways, so that a cold run is never compared with a warm one.
+        seconds.push((format!("{name}, first run"), time(|| server.sql(&query).map(drop))?));
+        let load = Load {
+            length: Length::Seconds(1),
+            ..plan.load(1, "simple", Script::Text(query))
+        };
+        let taken = pgbench::run(&server, &load)?.rate.recip();
         seconds.push((name, taken));
     }
     let peak = server.peak_mebibytes()?;
