@@ -53,11 +53,13 @@ impl Version {
     pub const V17: Version = Version(17);
     /// Adds PL/pgSQL, triggers, row security, and more types and extensions. Format 13.
     pub const V18: Version = Version(18);
+    /// Adds exclusion constraints, GiST and BRIN definitions, and the types `citext`, `hstore` and `ltree`. Format 14.
+    pub const V19: Version = Version(19);
 
     /// The oldest version that this binary runs.
     pub const OLDEST: Version = Version::V13;
     /// The newest version that this binary runs.
-    pub const NEWEST: Version = Version::V18;
+    pub const NEWEST: Version = Version::V19;
 
     /// The format of a data directory that may hold what this version writes.
     pub fn format(self) -> u32 {
@@ -67,7 +69,8 @@ impl Version {
             15 => 10,
             16 => 11,
             17 => 12,
-            18.. => 13,
+            18 => 13,
+            19.. => 14,
         }
     }
 }

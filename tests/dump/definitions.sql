@@ -138,3 +138,20 @@ CREATE VIEW inn.near WITH (security_barrier, security_invoker) AS SELECT id, add
 ALTER TABLE inn.guest ENABLE ROW LEVEL SECURITY;
 CREATE POLICY some_rows ON inn.guest AS RESTRICTIVE FOR UPDATE USING (id < 5) WITH CHECK (edits < 9);
 GRANT SELECT (id), UPDATE (name) ON inn.guest TO PUBLIC;
+
+CREATE EXTENSION btree_gist;
+CREATE EXTENSION citext;
+CREATE EXTENSION hstore SCHEMA inn;
+CREATE EXTENSION ltree;
+CREATE DOMAIN inn.beds AS int;
+CREATE TABLE inn.booking (guest citext PRIMARY KEY CHECK (guest <> 'nobody'), room int NOT NULL, nights int4range,
+  wishes inn.hstore DEFAULT 'a=>1', wing ltree, size inn.beds, note text,
+  EXCLUDE USING gist (room WITH =, nights WITH &&) WHERE (room > 0) DEFERRABLE);
+CREATE INDEX ON inn.booking USING brin (room) WITH (pages_per_range = 4);
+CREATE INDEX ON inn.booking USING gist (wing);
+CREATE INDEX ON inn.booking USING gin (wishes);
+CREATE INDEX ON inn.booking USING hash (note);
+CREATE INDEX ON inn.booking (note text_pattern_ops);
+ALTER TABLE inn.booking REPLICA IDENTITY FULL;
+INSERT INTO inn.booking VALUES ('Ann', 1, '[1,4)', 'view=>"the \"sea\"", pets=>NULL', 'East.First', 1);
+ALTER DOMAIN inn.beds ADD CONSTRAINT some_beds CHECK (VALUE > 0) NOT VALID;

@@ -274,7 +274,9 @@ impl SessionFacts for Shared {
                     if kind == oid::REGCLASS {
                         index()
                     } else {
-                        user().or_else(vector)
+                        user()
+                            .or_else(vector)
+                            .or_else(|| Some(catalog.extension_type(self, schema.as_deref(), &name)?.1))
                     }
                 })
             }
@@ -288,10 +290,21 @@ impl SessionFacts for Shared {
         }
     }
 
+    fn is_table_or_view(&self, row_type: u32) -> bool {
+        let catalog = self.catalog.lock().clone();
+        catalog
+            .relations
+            .get(&row_type)
+            .is_some_and(|relation| relation.word() != "type")
+    }
+
     fn object_name(&self, kind: u32, oid: u32) -> Option<String> {
         let catalog = self.catalog.lock().clone();
         let name = match kind {
             oid::REGTYPE if oid == oid::VECTOR => Some(catalog.vector_name(self, "vector")),
+            oid::REGTYPE if planner::types::extension::Extension::owning(oid).is_some() => {
+                catalog.extension_type_name(self, oid)
+            }
             oid::REGTYPE if catalog.types.contains_key(&oid) => self.user_type_name(&catalog, oid),
             oid::REGCLASS | oid::REGTYPE => self.relation_name(&catalog, oid),
             oid::REGNAMESPACE => catalog.schemas.get(&oid).map(|schema| quote_ident(&schema.name)),

@@ -7,15 +7,17 @@ use storage::Datum;
 use crate::catalog::Relation;
 use crate::error::ObjectNames;
 use crate::eval::{EvalContext, SessionView};
+use crate::types::character::{compared, is_loose};
 use crate::types::oid;
 use crate::{Type, types};
 
-/// A value of a column as keys hold it: bpchar without the trailing blanks that its order and equality ignore.
+/// A value of a column as keys hold it: a text without what its order and equality ignore.
 pub fn as_key(value: &Datum, ty: Type) -> Cow<'_, Datum> {
     match value {
-        Datum::Text(text) if ty.oid == oid::BPCHAR && text.ends_with(' ') => {
-            Cow::Owned(Datum::text(text.trim_end_matches(' ')))
-        }
+        Datum::Text(text) if is_loose(ty.oid) => match compared(ty.oid, text) {
+            key if *key == **text => Cow::Borrowed(value),
+            key => Cow::Owned(Datum::text(&*key)),
+        },
         _ => Cow::Borrowed(value),
     }
 }
@@ -25,7 +27,7 @@ pub fn as_key(value: &Datum, ty: Type) -> Cow<'_, Datum> {
 pub fn key_value(value: Datum, ty: Type) -> Option<Datum> {
     match (ty.oid, value) {
         (_, Datum::Null) => None,
-        (oid::BPCHAR, Datum::Text(text)) => Some(Datum::text(text.trim_end_matches(' '))),
+        (oid::BPCHAR | oid::CITEXT, value) => Some(as_key(&value, ty).into_owned()),
         (oid::INT2, value) => i16::try_from(value.as_i64()?).ok().map(Datum::Int2),
         (oid::INT4, value) => i32::try_from(value.as_i64()?).ok().map(Datum::Int4),
         (oid::INT8, value) => value.as_i64().map(Datum::Int8),

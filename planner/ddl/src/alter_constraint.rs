@@ -22,7 +22,10 @@ impl Ddl<'_> {
         let constraint = table.constraints.iter_mut().find(|constraint| constraint.name == old);
         let constraint = constraint.ok_or_else(|| missing_constraint(old, &table.name))?;
         new.clone_into(&mut constraint.name);
-        let (ConstraintKind::PrimaryKey { index: id } | ConstraintKind::Unique { index: id }) = constraint.kind else {
+        let (ConstraintKind::PrimaryKey { index: id }
+        | ConstraintKind::Unique { index: id }
+        | ConstraintKind::Exclusion { index: id }) = constraint.kind
+        else {
             return Ok(());
         };
         for index in table.indexes.iter_mut().filter(|index| index.id == id) {
@@ -73,7 +76,7 @@ impl Ddl<'_> {
         let at = at.ok_or_else(|| missing_constraint(name, &table.name))?;
         if matches!(
             table.constraints[at].kind,
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. }
+            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Exclusion { .. }
         ) {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -105,7 +108,10 @@ impl Ddl<'_> {
             return Err(missing_constraint(name, &table.name));
         };
         let constraint = table.constraints.remove(at);
-        let (ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index }) = constraint.kind else {
+        let (ConstraintKind::PrimaryKey { index }
+        | ConstraintKind::Unique { index }
+        | ConstraintKind::Exclusion { index }) = constraint.kind
+        else {
             return Ok(());
         };
         let name = deparse::quote_ident(name);

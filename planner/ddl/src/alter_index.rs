@@ -1,4 +1,4 @@
-//! ALTER INDEX: RENAME TO, and ATTACH PARTITION, with which a dump assembles the indexes of a partitioned table.
+//! ALTER INDEX. With ATTACH PARTITION a dump assembles the indexes of a partitioned table.
 
 use std::sync::Arc;
 
@@ -8,8 +8,9 @@ use super::Ddl;
 use super::create_index::INDEXED;
 use super::names::fold;
 use super::partition_keys::{constraint_of, link_index};
-use crate::catalog::{Index, Relation};
-use crate::parse::ddl::{AlterIndex, IndexChange};
+use super::storage_parameters::{self, Holder};
+use crate::catalog::{Index, IndexMethod, IndexSource, Relation};
+use crate::parse::ddl::{AlterIndex, IndexChange, Parameter};
 use crate::{SqlError, SqlResult, SqlState};
 
 impl Ddl<'_> {
@@ -26,7 +27,47 @@ impl Ddl<'_> {
         match &alter.change {
             IndexChange::Rename(name) => self.rename_index(table, index, &fold(name)),
             IndexChange::Attach(name) => self.attach_index(table, index, name).await,
+            IndexChange::SetParameters(parameters) => {
+                storage_parameters::check(Holder::index(index.method, index.declared.access_method), parameters)?;
+                self.change_parameters(table, index, parameters, parameters)
+            }
+            IndexChange::ResetParameters(parameters) => {
+                storage_parameters::check_reset(parameters)?;
+                self.change_parameters(table, index, parameters, &[])
+            }
+            IndexChange::SetStatistics(column, target) => {
+                self.check_owned(table.owner, "index", &index.name)?;
+                storage_parameters::check_statistics(*target)?;
+                check_expression_key(table, index, *column)
+            }
+            IndexChange::DefaultTablespace => self.check_owned(table.owner, "index", &index.name),
         }
+    }
+
+    fn change_parameters(
+        &self,
+        table: &Relation,
+        index: &Index,
+        removed: &[Parameter],
+        added: &[Parameter],
+    ) -> SqlResult<()> {
+        self.check_owned(table.owner, "index", &index.name)?;
+        if matches!(index.method, IndexMethod::Hnsw { .. }) {
+            return Err(
+                SqlError::unsupported("changing the parameters of an hnsw index").hint("Create the index again.")
+            );
+        }
+        let mut changed = table.clone();
+        for own in changed.indexes.iter_mut().filter(|own| own.id == index.id) {
+            let parameters = &mut own.declared.parameters;
+            parameters.retain(|(name, _)| removed.iter().all(|parameter| parameter.name != *name));
+            parameters.extend(
+                added
+                    .iter()
+                    .map(|parameter| (parameter.name.clone(), parameter.text().to_owned())),
+            );
+        }
+        self.put_remark(&changed)
     }
 
     /// An index by name with its table, or 42P01.
@@ -104,5 +145,26 @@ impl Ddl<'_> {
         link_index((&mut table, own.id), (parent, index.id));
         self.put_relation(&table)?;
         self.put_relation(parent)
+    }
+}
+
+/// Only an expression of an index has a statistics target of its own. `number` counts from 1.
+fn check_expression_key(table: &Relation, index: &Index, number: u16) -> SqlResult<()> {
+    let (key, name) = (
+        usize::from(number).checked_sub(1).and_then(|at| index.keys.get(at)),
+        &index.name,
+    );
+    match key.map(|key| &key.source) {
+        Some(IndexSource::Expression(_)) => Ok(()),
+        Some(IndexSource::Column(at)) => {
+            let column = &table.columns[usize::from(*at)].name;
+            let message = format!("cannot alter statistics on non-expression column \"{column}\" of index \"{name}\"");
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                .hint("Alter statistics on table column instead."))
+        }
+        None => Err(SqlError::new(
+            SqlState::UNDEFINED_COLUMN,
+            format!("column number {number} of relation \"{name}\" does not exist"),
+        )),
     }
 }

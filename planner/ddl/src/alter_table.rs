@@ -184,6 +184,7 @@ impl Ddl<'_> {
             }
             AlterTableAction::ClusterOn(index) => check_cluster_index(table, &fold(index)),
             AlterTableAction::SetWithout => Ok(()),
+            AlterTableAction::ReplicaIdentity(identity) => super::replica_identity::set(table, identity),
             AlterTableAction::SetTriggers(choice, mode) => {
                 let only = matches!(self.command, super::Command::AlterTable(alter) if alter.only);
                 self.set_triggers(table, (choice, *mode), only).await
@@ -300,7 +301,9 @@ impl Ddl<'_> {
             .constraints
             .iter()
             .filter(|constraint| match &constraint.kind {
-                ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } => gone.contains(index),
+                ConstraintKind::PrimaryKey { index }
+                | ConstraintKind::Unique { index }
+                | ConstraintKind::Exclusion { index } => gone.contains(index),
                 ConstraintKind::Check { expression } => self.expression_uses(table, expression, at),
                 ConstraintKind::Foreign { .. } => false,
             })
@@ -424,6 +427,7 @@ fn check_kind(relation: &Relation, action: &AlterTableAction) -> SqlResult<()> {
         AlterTableAction::DropConstraint { .. } => "DROP CONSTRAINT",
         AlterTableAction::ValidateConstraint(_) => "VALIDATE CONSTRAINT",
         AlterTableAction::SetTriggers(..) => "ENABLE/DISABLE TRIGGER",
+        AlterTableAction::ReplicaIdentity(_) => "REPLICA IDENTITY",
         AlterTableAction::EnableRowSecurity(_) | AlterTableAction::ForceRowSecurity(_) => "ENABLE ROW SECURITY",
         AlterTableAction::AlterColumn { change, .. } => match change {
             ColumnChange::SetType { .. } => "ALTER COLUMN ... SET DATA TYPE",
@@ -540,7 +544,7 @@ fn pass(operation: &AlterTableAction) -> Pass {
         AlterTableAction::AddColumn { .. } => Pass::Column,
         AlterTableAction::AddKeyUsingIndex(_) => Pass::Key,
         AlterTableAction::AddConstraint { constraint, .. } => match constraint {
-            TableConstraint::PrimaryKey(_) | TableConstraint::Unique(_) => Pass::Key,
+            TableConstraint::PrimaryKey(_) | TableConstraint::Unique(_) | TableConstraint::Exclusion(_) => Pass::Key,
             _ => Pass::Constraint,
         },
         AlterTableAction::AlterColumn { change, .. } => match change {

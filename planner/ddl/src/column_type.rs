@@ -247,7 +247,7 @@ impl Ddl<'_> {
                     IndexSource::Expression(text) => self.expression_over(table, text, Purpose::Index)?.expr.ty,
                 };
                 if key.class.is_some_and(|class| class.facts().is_default) {
-                    key.class = Some(super::index_method::class_of(index.method, None, key.ty)?);
+                    key.class = Some(self.default_class(index.method, key.ty)?);
                 }
                 super::index_method::check_key(index.method, key)?;
             }
@@ -301,7 +301,9 @@ impl Ddl<'_> {
                     false
                 }
                 // Their indexes were filled anew.
-                ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => false,
+                ConstraintKind::PrimaryKey { .. }
+                | ConstraintKind::Unique { .. }
+                | ConstraintKind::Exclusion { .. } => false,
             };
             if is_concerned && !constraint.is_unproven {
                 self.validate_constraint(table, at).await?;

@@ -34,13 +34,14 @@ impl Ddl<'_> {
         pending.sort_by_key(|pending| match pending {
             TableConstraint::Check(_) => 0,
             TableConstraint::PrimaryKey(_) => 1,
-            TableConstraint::Unique(_) => 2,
+            TableConstraint::Unique(_) | TableConstraint::Exclusion(_) => 2,
             TableConstraint::ForeignKey(_) => 3,
         });
         for constraint in &without_repeated_keys(pending) {
             match constraint {
                 TableConstraint::PrimaryKey(key) => self.add_primary_key(table, key).await?,
                 TableConstraint::Unique(key) => self.add_unique(table, key).await?,
+                TableConstraint::Exclusion(exclusion) => self.add_exclusion(table, exclusion).await?,
                 TableConstraint::Check(check) => self.add_check(table, check).await?,
                 TableConstraint::ForeignKey(key) => self.add_foreign_key(table, key).await?,
             }
@@ -332,6 +333,17 @@ impl Ddl<'_> {
         }
     }
 
+    /// 42P07 unless the index of a constraint may have a name.
+    pub(super) fn check_index_name(&self, table: &Relation, name: &str) -> SqlResult<()> {
+        match self.is_taken(table.schema, name) || name == table.name {
+            true => Err(SqlError::new(
+                SqlState::DUPLICATE_TABLE,
+                format!("relation \"{name}\" already exists"),
+            )),
+            false => Ok(()),
+        }
+    }
+
     async fn add_index(
         &self,
         table: &mut Relation,
@@ -341,12 +353,7 @@ impl Ddl<'_> {
         nulls_not_distinct: bool,
         include: Vec<u16>,
     ) -> SqlResult<u32> {
-        if self.is_taken(table.schema, name) || name == table.name {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_TABLE,
-                format!("relation \"{name}\" already exists"),
-            ));
-        }
+        self.check_index_name(table, name)?;
         keys.iter().try_for_each(|key| check_key_type(key.ty))?;
         let id = self.allocate_oid().await?;
         table.indexes.push(Index {
@@ -355,6 +362,7 @@ impl Ddl<'_> {
             unique: true,
             method: Default::default(),
             is_building: false,
+            declared: Default::default(),
             primary,
             nulls_not_distinct,
             deferrable: false,
@@ -413,7 +421,7 @@ fn without_repeated_keys(constraints: Vec<TableConstraint>) -> Vec<TableConstrai
         if let TableConstraint::Unique(key) = &constraint {
             let mut earlier = kept.iter_mut().filter_map(|known| match known {
                 TableConstraint::PrimaryKey(key) | TableConstraint::Unique(key) => Some(key),
-                TableConstraint::Check(_) | TableConstraint::ForeignKey(_) => None,
+                TableConstraint::Check(_) | TableConstraint::ForeignKey(_) | TableConstraint::Exclusion(_) => None,
             });
             if let Some(earlier) = earlier.find(|known| definition(known) == definition(key)) {
                 earlier.name = earlier.name.take().or_else(|| key.name.clone());

@@ -1,17 +1,18 @@
 //! CREATE INDEX: keys over columns and expressions, filled from the rows that exist.
 
-use sqlparser::ast::{Expr, ObjectName};
+use sqlparser::ast::{Expr, Ident};
 use txn::Mode;
 
 use super::Ddl;
+use super::alter_table::find_column;
 use super::concurrent_index::{Building, Stage};
-use super::index_method::{check_graph, check_key, class_of, method_of};
-use super::names::{fold, parts};
+use super::index_method::{check_graph, method_of};
+use super::names::fold;
 use crate::bind::Purpose;
-use crate::catalog::{Index, IndexKey, IndexMethod, IndexSource, Relation};
+use crate::catalog::{Declared, DeclaredMethod, Index, IndexKey, IndexMethod, IndexSource, Relation};
 pub(crate) use crate::catalog::{distinct_label, expression_label};
 use crate::modify::deferred::check_unused;
-use crate::parse::ddl::CreateIndex;
+use crate::parse::ddl::{CreateIndex, IndexElement, Parameter};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Most keys of an index, as in PostgreSQL.
@@ -19,41 +20,17 @@ const KEYS_MAX: usize = 32;
 /// The lock on a table that gets an index. PostgreSQL's is SHARE, which two may have: but both would give the table a definition.
 pub(super) const INDEXED: Mode = Mode::ShareRowExclusive;
 
-/// The stems of PostgreSQL's operator classes for btree and hash (`text_ops`) that order a type as its default class does. The
-/// pattern classes compare bytes, as every collation here does.
-const OPERATOR_CLASSES: &[&str] = &[
-    "array",
-    "bit",
-    "bool",
-    "bpchar",
-    "bpchar_pattern",
-    "bytea",
-    "char",
-    "date",
-    "enum",
-    "float4",
-    "float8",
-    "int2",
-    "int4",
-    "int8",
-    "interval",
-    "jsonb",
-    "name",
-    "numeric",
-    "oid",
-    "oidvector",
-    "record",
-    "text",
-    "text_pattern",
-    "time",
-    "timestamp",
-    "timestamptz",
-    "timetz",
-    "uuid",
-    "varbit",
-    "varchar",
-    "varchar_pattern",
-];
+/// What CREATE INDEX or an exclusion constraint says of an index.
+pub(super) struct Shape<'a> {
+    pub(super) method: Option<&'a Ident>,
+    pub(super) unique: bool,
+    pub(super) elements: &'a [IndexElement],
+    /// Empty unless it is an exclusion constraint.
+    pub(super) operators: &'a [String],
+    pub(super) include: &'a [Ident],
+    pub(super) parameters: &'a [Parameter],
+    pub(super) predicate: Option<&'a Expr>,
+}
 
 impl Ddl<'_> {
     pub(super) async fn create_index(&self, create: &CreateIndex) -> SqlResult<()> {
@@ -63,66 +40,23 @@ impl Ddl<'_> {
         let table = self.find_table(&create.table)?.clone();
         self.check_owner(&table)?;
         self.check_in_schema(table.schema)?;
-        let method = create.method.as_ref().map_or_else(|| "btree".to_owned(), fold);
-        let has_vectors = self.catalog().vector_schema(&*self.context.session).is_some();
-        let access_method = method_of(create, &method, has_vectors)?;
-        if create.elements.len() > KEYS_MAX {
-            return Err(SqlError::new(
-                SqlState::TOO_MANY_COLUMNS,
-                format!("cannot use more than {KEYS_MAX} columns in an index"),
-            ));
-        }
-        let mut index = Index {
-            id: 0,
-            name: String::new(),
-            unique: create.unique,
-            method: access_method,
-            is_building: matches!(self.stage, Stage::Announce(_)),
-            primary: false,
-            deferrable: false,
-            nulls_not_distinct: create.nulls_not_distinct,
-            keys: Vec::new(),
-            include: Vec::new(),
-            predicate: None,
-            comment: None,
-            origin: Default::default(),
-        };
-        let mut labels = Vec::new();
-        for element in &create.elements {
-            let (key, label) = self.index_key(&table, &element.expr)?;
-            let mut key = IndexKey {
-                descending: element.descending,
-                nulls_first: element.nulls_first,
-                ..key
-            };
-            match (&element.operator_class, index.method) {
-                (None, IndexMethod::Btree) => {}
-                (Some(class), IndexMethod::Btree) => check_operator_class(class, &method)?,
-                (class, method) => key.class = Some(class_of(method, class.as_ref(), key.ty)?),
-            }
-            check_key(index.method, &key)?;
-            index.keys.push(key);
-            labels.push(distinct_label(&labels, label));
-        }
-        for ident in &create.include {
-            let name = fold(ident);
-            let found = table
-                .live_columns()
-                .find(|(_, column)| column.name == name)
-                .map(|(position, _)| position);
-            index.include.push(found.ok_or_else(|| missing_column(&name))?);
-            labels.push(distinct_label(&labels, name));
-        }
-        if let Some(predicate) = &create.predicate {
-            let text = self.text_over(&table, predicate);
-            self.expression_over(&table, &text, Purpose::IndexPredicate)?;
-            index.predicate = Some(text);
-        }
-        check_graph(&index)?;
-        self.check_index_immutable(&table, &index)?;
+        let (mut index, label) = self.define_index(
+            &table,
+            &Shape {
+                method: create.method.as_ref(),
+                unique: create.unique,
+                elements: &create.elements,
+                operators: &[],
+                include: &create.include,
+                parameters: &create.parameters,
+                predicate: create.predicate.as_ref(),
+            },
+        )?;
+        index.is_building = matches!(self.stage, Stage::Announce(_));
+        index.nulls_not_distinct = create.nulls_not_distinct;
         index.name = match &create.name {
             Some(name) => fold(name),
-            None => self.choose_name(table.schema, &table.name, &labels.join("_"), "idx", &[]),
+            None => self.choose_name(table.schema, &table.name, &label, "idx", &[]),
         };
         if !self.check_free(table.schema, &index.name, create.if_not_exists)? {
             return Ok(());
@@ -162,6 +96,76 @@ impl Ddl<'_> {
         }
     }
 
+    /// An index without an id or a name, and what a generated name calls its keys.
+    pub(super) fn define_index(&self, table: &Relation, shape: &Shape<'_>) -> SqlResult<(Index, String)> {
+        let has_vectors = self.catalog().vector_schema(&*self.context.session).is_some();
+        let (method, access_method) = method_of(shape, has_vectors)?;
+        if shape.elements.len() > KEYS_MAX {
+            return Err(SqlError::new(
+                SqlState::TOO_MANY_COLUMNS,
+                format!("cannot use more than {KEYS_MAX} columns in an index"),
+            ));
+        }
+        let parameters = shape
+            .parameters
+            .iter()
+            .filter(|_| !matches!(method, IndexMethod::Hnsw { .. }));
+        let declared = Declared {
+            access_method,
+            classes: Vec::new(),
+            operators: shape.operators.to_vec(),
+            parameters: parameters
+                .map(|parameter| (parameter.name.clone(), parameter.text().to_owned()))
+                .collect(),
+        };
+        let mut index = Index {
+            id: 0,
+            name: String::new(),
+            unique: shape.unique,
+            method,
+            is_building: false,
+            primary: false,
+            deferrable: false,
+            nulls_not_distinct: false,
+            keys: Vec::new(),
+            include: Vec::new(),
+            predicate: None,
+            declared,
+            comment: None,
+            origin: Default::default(),
+        };
+        let mut labels = Vec::new();
+        for element in shape.elements {
+            let (key, label) = self.index_key(table, &element.expr)?;
+            index.keys.push(IndexKey {
+                descending: element.descending,
+                nulls_first: element.nulls_first,
+                ..key
+            });
+            labels.push(distinct_label(&labels, label));
+        }
+        self.choose_classes(&mut index, shape.elements)?;
+        for name in shape.include.iter().map(fold) {
+            index
+                .include
+                .push(find_column(table, &name).ok_or_else(|| missing_column(&name))?);
+            labels.push(distinct_label(&labels, name));
+        }
+        if let Some(predicate) = shape.predicate {
+            let text = self.text_over(table, predicate);
+            self.expression_over(table, &text, Purpose::IndexPredicate)?;
+            index.predicate = Some(text);
+        }
+        check_graph(&index)?;
+        self.check_index_immutable(table, &index)?;
+        // Until the upgrade is finished, what version 18 accepted is stored as it stored it.
+        let is_old = matches!(access_method, None | Some(DeclaredMethod::Hash)) && !index.is_exclusion();
+        if is_old && !self.planner.node.allows(txn::Version::V19) {
+            index.declared = Declared::default();
+        }
+        Ok((index, labels.join("_")))
+    }
+
     /// An ascending key, and what the index's name calls it.
     pub(super) fn index_key(&self, table: &Relation, expr: &Expr) -> SqlResult<(IndexKey, String)> {
         let (source, ty, label) = match expr {
@@ -195,17 +199,6 @@ impl Ddl<'_> {
             label,
         ))
     }
-}
-
-/// 42704 for an operator class that is not one of [`OPERATOR_CLASSES`].
-fn check_operator_class(class: &ObjectName, method: &str) -> SqlResult<()> {
-    let name = parts(class)?.join(".");
-    let stem = name.strip_prefix("pg_catalog.").unwrap_or(&name).strip_suffix("_ops");
-    if stem.is_some_and(|stem| OPERATOR_CLASSES.contains(&stem)) {
-        return Ok(());
-    }
-    let message = format!("operator class \"{name}\" does not exist for access method \"{method}\"");
-    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
 }
 
 fn missing_column(name: &str) -> SqlError {

@@ -184,6 +184,7 @@ impl Ddl<'_> {
             family: Family::default(),
             triggers: Default::default(),
             row_security: Default::default(),
+            replica_identity: None,
             version: 0,
         })
     }
@@ -328,6 +329,7 @@ impl Ddl<'_> {
             family: Family::default(),
             triggers: Default::default(),
             row_security: Default::default(),
+            replica_identity: None,
             version: 1,
         };
         let id = sequence.id;

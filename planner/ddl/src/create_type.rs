@@ -1,19 +1,17 @@
 //! CREATE TYPE, CREATE DOMAIN, ALTER TYPE, and their DROP: composite types, enums, domains.
 
-use sqlparser::ast::ObjectName;
+use sqlparser::ast::{Ident, ObjectName};
 
 use super::Ddl;
 use super::dependents::Dependent;
 use super::names::{fold, ident_position};
-use crate::bind::Purpose;
+
 use crate::catalog::registry::Object;
 use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
-use crate::catalog::{
-    Column, CompiledCheck, Domain, DomainCheck, Relation, RelationKind, Schema, UserType, UserTypeKind,
-};
+use crate::catalog::{Column, Domain, RelationKind, Schema, UserType, UserTypeKind};
 use crate::parse::ddl::{AlterType, Attribute, CreateDomain, CreateType, LabelPosition, TypeChange, TypeDefinition};
 use crate::types::{self, oid, user};
-use crate::{SqlError, SqlResult, SqlState, domain, stored};
+use crate::{SqlError, SqlResult, SqlState, stored};
 
 /// Longest label of an enum in bytes, as in PostgreSQL.
 const LABEL_BYTES_MAX: usize = 63;
@@ -33,7 +31,7 @@ impl Ddl<'_> {
     }
 
     /// 42710 if a type of this name exists: every relation has a row type of its name.
-    fn check_type_free(&self, schema: u32, name: &str) -> SqlResult<()> {
+    pub(super) fn check_type_free(&self, schema: u32, name: &str) -> SqlResult<()> {
         let key = (schema, name.to_string());
         let catalog = self.catalog();
         if catalog.type_names.contains_key(&key) || catalog.names.contains_key(&key) {
@@ -48,24 +46,28 @@ impl Ddl<'_> {
     async fn create_composite(&self, schema: &Schema, name: String, attributes: &[Attribute]) -> SqlResult<()> {
         let mut relation = self.new_relation(schema, name, RelationKind::Composite).await?;
         for attribute in attributes {
-            let attribute_name = fold(&attribute.name);
-            self.check_column_name(&relation, &attribute_name)?;
-            let ty = self
-                .column_type(&attribute.data_type)
-                .map_err(|error| error.at(ident_position(&attribute.name)))?;
-            if matches!(ty.oid, oid::UNKNOWN | oid::VOID | oid::RECORD) {
-                return Err(SqlError::new(
-                    SqlState::INVALID_TABLE_DEFINITION,
-                    format!("column \"{attribute_name}\" has pseudo-type {}", types::format_type(ty)),
-                ));
-            }
-            attribute.collation.iter().try_for_each(stored::check_collation)?;
-            relation.columns.push(Column {
-                domain: self.domain_of(&attribute.data_type),
-                ..Column::new(attribute_name, ty)
-            });
+            self.check_column_name(&relation, &fold(&attribute.name))?;
+            relation.columns.push(self.attribute(attribute)?);
         }
         self.put_relation(&relation)
+    }
+
+    pub(super) fn attribute(&self, attribute: &Attribute) -> SqlResult<Column> {
+        let name = fold(&attribute.name);
+        let ty = self
+            .column_type(&attribute.data_type)
+            .map_err(|error| error.at(ident_position(&attribute.name)))?;
+        if matches!(ty.oid, oid::UNKNOWN | oid::VOID | oid::RECORD) {
+            return Err(SqlError::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                format!("column \"{name}\" has pseudo-type {}", types::format_type(ty)),
+            ));
+        }
+        attribute.collation.iter().try_for_each(stored::check_collation)?;
+        Ok(Column {
+            domain: self.domain_of(&attribute.data_type),
+            ..Column::new(name, ty)
+        })
     }
 
     async fn put_type(&self, schema: &Schema, name: String, flag: u32, kind: UserTypeKind) -> SqlResult<()> {
@@ -123,44 +125,20 @@ impl Ddl<'_> {
             stored::default(self.catalog(), &*self.context.session, default, &column)?;
         }
         for check in &create.checks {
-            let value = domain::value_row(base);
-            let expression = self.text_over(&value, &check.expr);
-            self.expression_over(&value, &expression, Purpose::Check)?;
-            let check_name = match &check.name {
-                Some(given) => fold(given),
-                None => (0..)
-                    .map(|pass| match pass {
-                        0 => format!("{name}_check"),
-                        pass => format!("{name}_check{pass}"),
-                    })
-                    .find(|candidate| domain.checks.iter().all(|check| check.name != *candidate))
-                    .unwrap_or_default(),
-            };
-            if domain.checks.iter().any(|check| check.name == check_name) {
-                return Err(SqlError::new(
-                    SqlState::DUPLICATE_OBJECT,
-                    format!("constraint \"{check_name}\" for domain \"{name}\" already exists"),
-                ));
-            }
-            domain.checks.push(DomainCheck {
-                compiled: CompiledCheck::default(),
-                name: check_name,
-                expression,
-            });
+            self.add_domain_check(&name, &mut domain, check)?;
         }
-        domain.checks.sort_by(|a, b| a.name.cmp(&b.name));
         self.put_type(schema, name, user::DOMAIN, UserTypeKind::Domain(domain))
             .await?;
         Ok(())
     }
 
-    pub(super) fn alter_user_type(&self, alter: &AlterType) -> SqlResult<()> {
+    pub(super) async fn alter_user_type(&self, alter: &AlterType) -> SqlResult<()> {
         let (schema, name) = self.split(&alter.name)?;
         let session = &*self.context.session;
         let Some(found) = self.catalog().user_type(session, schema.as_deref(), &name) else {
             return match self.catalog().relation(session, schema.as_deref(), &name) {
                 Some(_) if alter.is_domain => Err(not_a_domain(&name)),
-                Some(relation) => self.alter_composite(relation, &alter.change),
+                Some(relation) => self.alter_composite(relation, &alter.change).await,
                 None => Err(missing_type(&alter.name)),
             };
         };
@@ -173,8 +151,21 @@ impl Ddl<'_> {
             (TypeChange::RenameTo(new), _) => {
                 let new = fold(new);
                 self.check_type_free(changed.schema, &new)?;
-                self.rename_type(changed.schema, &changed.name, &new)?;
+                self.rename_type(changed.schema, &changed.name, (changed.schema, &new))?;
                 changed.name = new;
+            }
+            (TypeChange::SetSchema(schema), _) => {
+                changed.schema = self.move_type(found.schema, &name, &fold(schema))?
+            }
+            (TypeChange::Domain(change), UserTypeKind::Domain(domain)) => {
+                self.alter_domain(found, domain, change).await?
+            }
+            (TypeChange::Domain(_), UserTypeKind::Enum { .. }) => return Err(not_a_domain(&name)),
+            (TypeChange::Attributes(_), _) => {
+                return Err(SqlError::new(
+                    SqlState::UNDEFINED_TABLE,
+                    format!("relation \"{name}\" does not exist"),
+                ));
             }
             (TypeChange::OwnerTo(role), _) => {
                 changed.owner = self.new_owner_of(role)?;
@@ -216,28 +207,22 @@ impl Ddl<'_> {
         self.put(Object::Type(changed))
     }
 
-    /// ALTER TYPE of a composite type, which is stored as a relation.
-    fn alter_composite(&self, relation: &Relation, change: &TypeChange) -> SqlResult<()> {
-        if relation.kind != RelationKind::Composite {
-            let message = format!("\"{}\" is not a composite type", relation.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    /// Has stored definitions name a type in another schema, and returns that schema.
+    pub(super) fn move_type(&self, from: u32, name: &str, to: &str) -> SqlResult<u32> {
+        let (target, _) = self.target(&vec![Ident::with_quote('"', to), Ident::with_quote('"', name)].into())?;
+        if target.id == from {
+            return Ok(from);
         }
-        let mut changed = relation.clone();
-        match change {
-            TypeChange::RenameTo(new) => {
-                self.check_owner(relation)?;
-                changed.name = fold(new);
-                self.check_type_free(relation.schema, &changed.name)?;
-                self.rename_type(relation.schema, &relation.name, &changed.name)?;
-            }
-            TypeChange::OwnerTo(role) => {
-                self.check_owner(relation)?;
-                changed.owner = self.new_owner_of(role)?;
-                self.check_taker((relation.owner, changed.owner), relation.schema)?;
-            }
-            TypeChange::AddValue { .. } | TypeChange::RenameValue { .. } => return Err(not_an_enum(&relation.name)),
+        if target.is_temporary() || self.catalog().schemas.get(&from).is_some_and(Schema::is_temporary) {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot move objects into or out of temporary schemas",
+            ));
         }
-        self.put_relation(&changed)
+        self.check_type_free(target.id, name)
+            .map_err(|error| error.with_message(|message| format!("{message} in schema \"{to}\"")))?;
+        self.rename_type(from, name, (target.id, name))?;
+        Ok(target.id)
     }
 
     /// DROP TYPE and DROP DOMAIN: `word` is the one that was written.
@@ -344,7 +329,7 @@ pub(super) fn not_a_domain(name: &str) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} is not a domain"))
 }
 
-fn not_an_enum(name: &str) -> SqlError {
+pub(super) fn not_an_enum(name: &str) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} is not an enum"))
 }
 

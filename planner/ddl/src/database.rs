@@ -107,10 +107,36 @@ impl Ddl<'_> {
             DatabaseChange::Setting(SettingChange::Reset(name)) if name == REPLICAS_SETTING => {
                 self.alter_database_options(&alter.name, &replicas(None)).await
             }
+            DatabaseChange::RenameTo(name) => self.rename_database(&alter.name, fold(name)).await,
             DatabaseChange::Options(options) => self.alter_database_options(&alter.name, options).await,
             DatabaseChange::OwnerTo(role) => self.alter_database_owner(self.database_named(&alter.name)?, role),
             DatabaseChange::Setting(change) => self.alter_database_setting(&alter.name, change),
         }
+    }
+
+    async fn rename_database(&self, old: &Ident, name: String) -> SqlResult<()> {
+        let database = self.database_named(old)?;
+        if !self.has_role(database.owner) {
+            return Err(acl::not_owner("database", &database.name));
+        }
+        self.check_may_create_databases("permission denied to rename database")?;
+        if self.catalog().database(&name).is_some() {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_DATABASE,
+                format!("database \"{name}\" already exists"),
+            ));
+        }
+        if database.name == self.context.session.current_database() {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "current database cannot be renamed",
+            ));
+        }
+        self.await_unused(&database.name, false).await?;
+        self.put(Object::Database(Database {
+            name,
+            ..database.clone()
+        }))
     }
 
     /// ALTER DATABASE … WITH options. A table says by its id in which shards it lies, so only a database without tables can

@@ -292,7 +292,7 @@ impl Ddl<'_> {
     }
 
     /// Columns of a type, domains over it, functions of it, and what names it in an expression; but for what goes with a column.
-    fn users_of_type(&self, id: u32, schema: u32, name: &str) -> SqlResult<Vec<Dependent>> {
+    pub(super) fn users_of_type(&self, id: u32, schema: u32, name: &str) -> SqlResult<Vec<Dependent>> {
         let catalog = self.catalog();
         let Some(home) = catalog.schemas.get(&schema) else {
             return Ok(Vec::new());
@@ -303,7 +303,7 @@ impl Ddl<'_> {
             other.is_some_and(|other| other.database == home.database)
         };
         let is_named = |text: &str| -> SqlResult<bool> {
-            let named = stored::rename_type(text, (home.name.as_str(), name), name)?;
+            let named = stored::rename_type(text, (&home.name, name), (&home.name, name))?;
             Ok(named.is_some())
         };
         let mut found = Vec::new();
@@ -446,6 +446,7 @@ impl Ddl<'_> {
             Dependent::Default(_, column) => table.columns[usize::from(*column)].default = None,
             Dependent::Index(_, lost) => {
                 self.context.transaction.clear_index(table.id, lost.id)?;
+                table.constraints.retain(|own| own.kind.index() != Some(lost.id));
                 table.indexes.retain(|own| own.id != lost.id);
             }
             Dependent::Column(_, column) => Box::pin(self.drop_column(table, *column, true)).await?,

@@ -145,9 +145,9 @@ impl Ddl<'_> {
                 self.check_owned(table.owner, "index", &index_name)?;
             }
             let owner = table.constraints.iter().find(|constraint| match constraint.kind {
-                ConstraintKind::PrimaryKey { index: owned } | ConstraintKind::Unique { index: owned } => {
-                    owned == index.id
-                }
+                ConstraintKind::PrimaryKey { index: owned }
+                | ConstraintKind::Unique { index: owned }
+                | ConstraintKind::Exclusion { index: owned } => owned == index.id,
                 ConstraintKind::Check { .. } | ConstraintKind::Foreign { .. } => false,
             });
             if let Some(constraint) = owner {

@@ -44,16 +44,11 @@ impl Ddl<'_> {
             self.notice(SqlState::DUPLICATE_OBJECT, message);
             return Ok(());
         }
-        let hint = match name.as_str() {
-            "citext" => "Compare lower(x), and index it: CREATE UNIQUE INDEX ON t (lower(x)).",
-            "hstore" => "Use jsonb.",
-            _ => "Nothing but what is built in can be used.",
-        };
         Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             format!("extension \"{name}\" is not available"),
         )
-        .hint(hint))
+        .hint("The view pg_available_extensions lists those that are built in."))
     }
 
     fn installed(&self, name: &str) -> Option<(&Schema, &Installed)> {
@@ -96,6 +91,14 @@ impl Ddl<'_> {
                 return Err(SqlError::new(SqlState("42723"), message));
             }
         }
+        for name in extension
+            .types()
+            .iter()
+            .filter_map(|ty| crate::types::info(*ty))
+            .map(|info| info.name)
+        {
+            self.check_type_free(home.id, name)?;
+        }
         home.extensions.push(Installed {
             extension,
             id: self.allocate_oid().await?,
@@ -107,16 +110,27 @@ impl Ddl<'_> {
     /// What calls a function of an extension, or is indexed with its operator class.
     pub(super) fn users_of_extension(&self, home: &Schema, extension: Extension) -> SqlResult<Vec<Dependent>> {
         let is_member = |name: &String| {
-            functions::by_name(name)
-                .iter()
-                .any(|function| Extension::owning(function.oid) == Some(extension))
+            let all = functions::by_name(name);
+            !all.is_empty()
+                && all
+                    .iter()
+                    .all(|function| Extension::owning(function.oid) == Some(extension))
         };
         let mut users =
             self.definitions_with(|text| Ok(crate::stored::References::of(text)?.built_in.iter().any(is_member)))?;
+        for info in extension.types().iter().filter_map(|ty| crate::types::info(*ty)) {
+            users.extend(self.users_of_type(info.oid, home.id, info.name)?);
+        }
         for table in self.catalog().relations.values() {
             let uses_it =
                 |key: &IndexKey| key.class.and_then(|class| Extension::owning(class.facts().oid)) == Some(extension);
-            let indexes = table.indexes.iter().filter(|index| index.keys.iter().any(uses_it));
+            let indexes = table.indexes.iter().filter(|index| match extension {
+                Extension::BtreeGist => {
+                    (0..index.keys.len()).any(|key| super::index_classes::needs_btree_gist(index, key))
+                }
+                Extension::BtreeGin if index.declared.access_method.is_some() => false,
+                _ => index.keys.iter().any(uses_it),
+            });
             users.extend(indexes.map(|index| Dependent::Index(table.clone(), index.clone())));
         }
         // Every database has the members under the same names.

@@ -55,6 +55,16 @@ const SINCE_18: &[&str] = &[
     "B'1",
 ];
 
+/// The same for version 19.
+const SINCE_19: &[&str] = &[
+    "\"declared\":",
+    "\"replica_identity\":",
+    "\"extension\":\"Btree",
+    "\"extension\":\"Citext",
+    "\"extension\":\"Hstore",
+    "\"extension\":\"Ltree",
+];
+
 /// Whether a stored definition has a type that came with version 18, or calls a function that did.
 fn has_special_type(text: &str) -> bool {
     let mut types = types::all()
@@ -86,10 +96,18 @@ fn needs(version: Version) -> SqlError {
 impl Ddl<'_> {
     /// 55000 if an object needs a newer cluster version.
     pub(super) fn check_cluster_version(&self, object: &Object) -> SqlResult<()> {
-        if self.planner.node.allows(Version::V18) {
+        if self.planner.node.allows(Version::V19) {
             return Ok(());
         }
         let text = object.json()?;
+        let has_unproven_domain =
+            matches!(object, Object::Type(user) if user.checks().iter().any(|check| check.is_unproven));
+        if has_unproven_domain || SINCE_19.iter().any(|part| text.contains(part)) {
+            return Err(needs(Version::V19));
+        }
+        if self.planner.node.allows(Version::V18) {
+            return Ok(());
+        }
         if SINCE_18.iter().any(|part| text.contains(part)) || has_special_type(&text) {
             return Err(needs(Version::V18));
         }

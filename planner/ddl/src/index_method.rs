@@ -1,57 +1,63 @@
-//! What CREATE INDEX allows with each access method, and the operator classes of its keys.
+//! What an index may have with each access method.
 
-use sqlparser::ast::ObjectName;
-
-use super::names::parts;
+use super::create_index::Shape;
+use super::names::fold;
 use super::storage_parameters::{self, Holder};
-use crate::catalog::{Index, IndexKey, IndexMethod, OperatorClass};
-use crate::parse::ddl::CreateIndex;
+use crate::catalog::{DeclaredMethod, Index, IndexKey, IndexMethod};
 use crate::types::{self, oid};
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// The most dimensions of an indexed vector, as in pgvector.
 const DIMENSIONS_MAX: i32 = 2000;
 
-/// The method of a new index, whose parameters and clauses are checked.
-pub(super) fn method_of(create: &CreateIndex, name: &str, has_vectors: bool) -> SqlResult<IndexMethod> {
-    let parameter = |name: &str, default: u16| {
-        storage_parameters::number(&create.parameters, name).map_or(default, |value| value as u16)
+/// The method that stores a new index unless its keys need another, and the one that it serves. Checks parameters and clauses.
+pub(super) fn method_of(shape: &Shape<'_>, has_vectors: bool) -> SqlResult<(IndexMethod, Option<DeclaredMethod>)> {
+    let name = shape.method.map_or_else(|| "btree".to_owned(), fold);
+    let declared = DeclaredMethod::ALL
+        .into_iter()
+        .find(|method| method.identity().1 == name);
+    let parameter = |(name, default): (&str, u16)| {
+        storage_parameters::number(shape.parameters, name).map_or(default, |value| value as u16)
     };
-    let (holder, method) = match name {
-        "btree" => (Holder::BtreeIndex, IndexMethod::Btree),
-        // An equality-only index is served by the ordered one.
-        "hash" => (Holder::HashIndex, IndexMethod::Btree),
-        "gin" => (Holder::GinIndex, IndexMethod::Gin),
+    let method = match name.as_str() {
+        "gin" => IndexMethod::Gin,
         "hnsw" if has_vectors => {
-            let (m, ef_construction) = IndexMethod::HNSW_DEFAULTS
-                .map(|(name, default)| parameter(name, default))
-                .into();
-            (Holder::HnswIndex, IndexMethod::Hnsw { m, ef_construction })
+            let [m, ef_construction] = IndexMethod::HNSW_DEFAULTS.map(parameter);
+            IndexMethod::Hnsw { m, ef_construction }
         }
-        "hnsw" => {
+        "ivfflat" | "bloom" => return Err(SqlError::unsupported(format!("access method \"{name}\""))),
+        _ if name == "btree" || declared.is_some() => IndexMethod::Btree,
+        _ => {
             return Err(SqlError::new(
                 SqlState::UNDEFINED_OBJECT,
-                "access method \"hnsw\" does not exist",
+                format!("access method \"{name}\" does not exist"),
             ));
         }
-        other => return Err(SqlError::unsupported(format!("access method \"{other}\""))),
     };
-    storage_parameters::check(holder, &create.parameters)?;
-    let is_graph = matches!(method, IndexMethod::Hnsw { .. });
+    storage_parameters::check(Holder::index(method, declared), shape.parameters)?;
     let lacking = [
-        (create.unique, "unique indexes"),
-        (!create.include.is_empty(), "included columns"),
-        (is_graph && create.elements.len() > 1, "multicolumn indexes"),
-        (create.elements.iter().any(|key| key.descending), "ASC/DESC options"),
+        (shape.unique, "unique indexes"),
         (
-            create.elements.iter().any(|key| key.nulls_first),
+            !shape.include.is_empty() && !matches!(name.as_str(), "gist" | "spgist"),
+            "included columns",
+        ),
+        (
+            shape.elements.len() > 1 && matches!(name.as_str(), "hnsw" | "hash" | "spgist"),
+            "multicolumn indexes",
+        ),
+        (
+            !shape.operators.is_empty() && !matches!(name.as_str(), "hash" | "gist" | "spgist"),
+            "exclusion constraints",
+        ),
+        (shape.elements.iter().any(|key| key.descending), "ASC/DESC options"),
+        (
+            shape.elements.iter().any(|key| key.nulls_first),
             "NULLS FIRST/LAST options",
         ),
     ];
-    match (
-        lacking.iter().find(|(is_used, _)| *is_used && !method.is_btree()),
-        method,
-    ) {
+    match (lacking.iter().find(|(is_used, _)| *is_used && name != "btree"), method) {
+        // Released versions accept these. They are shown as the B-trees they are, so that PostgreSQL can restore them.
+        (Some(_), _) if name == "hash" => Ok((method, None)),
         (Some((_, what)), _) => {
             let message = format!("access method \"{name}\" does not support {what}");
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
@@ -60,28 +66,8 @@ pub(super) fn method_of(create: &CreateIndex, name: &str, has_vectors: bool) -> 
             let message = "ef_construction must be greater than or equal to 2 * m";
             Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
         }
-        _ => Ok(method),
+        _ => Ok((method, declared)),
     }
-}
-
-/// The operator class of a key of a GIN or HNSW index.
-pub(super) fn class_of(method: IndexMethod, named: Option<&ObjectName>, ty: Type) -> SqlResult<OperatorClass> {
-    let mut classes = OperatorClass::ALL
-        .into_iter()
-        .filter(|class| class.facts().method == method.name());
-    let Some(named) = named else {
-        return classes
-            .find(|class| class.facts().is_default && class.accepts(ty))
-            .ok_or_else(|| no_default_class(ty, method));
-    };
-    let name = parts(named)?;
-    classes
-        .find(|class| name.last().is_some_and(|name| name == class.facts().name))
-        .ok_or_else(|| {
-            let (name, method) = (name.join("."), method.name());
-            let message = format!("operator class \"{name}\" does not exist for access method \"{method}\"");
-            SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-        })
 }
 
 /// Checks that an index can hold a key, also after the key's type was changed.
@@ -122,13 +108,13 @@ pub(super) fn check_graph(index: &Index) -> SqlResult<()> {
 /// 42704 for a type that has no order.
 pub(super) fn check_key_type(ty: Type) -> SqlResult<()> {
     match ty.oid {
-        oid::JSON | oid::XML | oid::POINT => Err(no_default_class(ty, IndexMethod::Btree)),
+        oid::JSON | oid::XML | oid::POINT => Err(no_default_class(ty, "btree")),
         _ => Ok(()),
     }
 }
 
-fn no_default_class(ty: Type, method: IndexMethod) -> SqlError {
-    let (ty, method) = (types::format_type(Type::new(ty.oid)), method.name());
+pub(super) fn no_default_class(ty: Type, method: &str) -> SqlError {
+    let ty = types::format_type(Type::new(ty.oid));
     let message = format!("data type {ty} has no default operator class for access method \"{method}\"");
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
         .hint("You must specify an operator class for the index or define a default operator class for the data type.")

@@ -13,7 +13,9 @@
 
 mod aggregate;
 mod alter_column;
+mod alter_composite;
 mod alter_constraint;
+mod alter_domain;
 mod alter_index;
 mod alter_table;
 mod analyze;
@@ -32,11 +34,13 @@ mod definitions;
 mod dependents;
 mod draft;
 mod drop;
+mod exclusion;
 mod extension;
 mod gate;
 mod grant;
 mod granularity;
 mod identity;
+mod index_classes;
 mod index_method;
 mod inherit;
 mod inherit_rules;
@@ -56,7 +60,9 @@ mod policy;
 mod propagate;
 mod rebuild;
 mod references;
+mod reindex;
 mod rename_type;
+mod replica_identity;
 mod role;
 mod routine;
 mod routine_options;
@@ -140,7 +146,7 @@ impl<'a> Ddl<'a> {
             Command::AlterSchema(alter) => self.alter_schema(alter)?,
             Command::AlterSequence(alter) => self.alter_sequence(alter).await?,
             Command::AlterTable(alter) => self.alter_table(alter).await?,
-            Command::AlterType(alter) => self.alter_user_type(alter)?,
+            Command::AlterType(alter) => self.alter_user_type(alter).await?,
             Command::Comment(comment) => self.comment(comment)?,
             Command::CreateDatabase(create) => self.create_database(create).await?,
             Command::CreateDomain(create) => self.create_domain(create).await?,
@@ -159,7 +165,7 @@ impl<'a> Ddl<'a> {
             Command::DropDatabase(drop) => self.drop_database(drop).await?,
             Command::DropFunction(drop) => self.drop_functions(drop).await?,
             Command::DropIndex(drop) => self.drop_indexes(drop).await?,
-            Command::DropOwned(roles) => self.drop_owned(roles)?,
+            Command::DropOwned(drop) => self.drop_owned(drop).await?,
             Command::DropRole(drop) => self.drop_roles(drop)?,
             Command::Grant(grant) => self.grant(grant)?,
             Command::GrantRole(grant) => self.change_members(grant)?,
@@ -167,6 +173,7 @@ impl<'a> Ddl<'a> {
             Command::Maintain(maintain) => self.maintain(maintain).await?,
             Command::ReassignOwned(reassign) => self.reassign_owned(reassign)?,
             Command::Refresh(refresh) => self.refresh(refresh).await?,
+            Command::Reindex(reindex) => self.reindex(reindex).await?,
             Command::Truncate(truncate) => self.truncate(truncate).await?,
         }
         self.check_role_exists()?;

@@ -195,7 +195,7 @@ impl Ddl<'_> {
         }
         let constraint = like.source.constraints.iter().find(|constraint| {
             matches!(constraint.kind,
-                ConstraintKind::PrimaryKey { index: id } | ConstraintKind::Unique { index: id } if id == index.id)
+                ConstraintKind::PrimaryKey { index: id } | ConstraintKind::Unique { index: id } | ConstraintKind::Exclusion { index: id } if id == index.id)
         });
         let taken: Vec<String> = table
             .indexes
@@ -205,6 +205,9 @@ impl Ddl<'_> {
             .collect();
         let name = match (is_primary, constraint) {
             (true, _) => self.choose_name(table.schema, &table.name, "", "pkey", &taken),
+            (false, Some(_)) if index.is_exclusion() => {
+                self.choose_name(table.schema, &table.name, &names.join("_"), "excl", &taken)
+            }
             (false, Some(_)) => self.choose_name(table.schema, &table.name, &names.join("_"), "key", &taken),
             (false, None) => self.choose_name(table.schema, &table.name, &names.join("_"), "idx", &taken),
         };
@@ -227,6 +230,7 @@ impl Ddl<'_> {
         if let Some(constraint) = constraint {
             let kind = match constraint.kind {
                 ConstraintKind::PrimaryKey { .. } => ConstraintKind::PrimaryKey { index: id },
+                ConstraintKind::Exclusion { .. } => ConstraintKind::Exclusion { index: id },
                 _ => ConstraintKind::Unique { index: id },
             };
             table.constraints.push(Constraint {

@@ -210,7 +210,7 @@ pub(super) fn link_index((table, own): (&mut Relation, u32), (parent, index): (&
 /// Position of the constraint that owns an index.
 pub(super) fn constraint_of(table: &Relation, id: u32) -> Option<usize> {
     table.constraints.iter().position(|constraint| {
-        matches!(constraint.kind, ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } if index == id)
+        matches!(constraint.kind, ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } | ConstraintKind::Exclusion { index } if index == id)
     })
 }
 

@@ -318,7 +318,9 @@ impl Ddl<'_> {
                     }
                 }
                 // These are their indexes'.
-                ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => {}
+                ConstraintKind::PrimaryKey { .. }
+                | ConstraintKind::Unique { .. }
+                | ConstraintKind::Exclusion { .. } => {}
                 ConstraintKind::Check { .. } | ConstraintKind::Foreign { .. } => {}
             }
         }
@@ -351,7 +353,7 @@ impl Ddl<'_> {
         let (id, what) = (own.id, format!("index {}", deparse::quote_ident(&own.name)));
         table.constraints.retain(|constraint| {
             !matches!(constraint.kind,
-                ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } if index == id)
+                ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } | ConstraintKind::Exclusion { index } if index == id)
         });
         self.lose_index(table, id, &what, cascade).await
     }

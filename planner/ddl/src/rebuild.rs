@@ -49,6 +49,7 @@ impl Ddl<'_> {
         else {
             return Ok(());
         };
+        self.validate_exclusion(table, target).await?;
         let (transaction, context) = (&self.context.transaction, self.eval_context());
         let mut sorter = transaction.sorter(LoadTarget::Entries {
             table: table.id,

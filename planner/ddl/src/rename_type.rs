@@ -9,12 +9,13 @@ use crate::catalog::{Catalog, FIRST_USER_OID, Relation, RelationKind, UserType};
 use crate::{SqlResult, stored, types};
 
 impl Ddl<'_> {
-    /// Writes a type's new name wherever the old one is stored.
-    pub(super) fn rename_type(&self, schema: u32, old: &str, new: &str) -> SqlResult<()> {
+    /// Writes a type's new schema and name wherever the old ones are stored.
+    pub(super) fn rename_type(&self, schema: u32, old: &str, (target, new): (u32, &str)) -> SqlResult<()> {
         let catalog = self.catalog();
-        let Some(home) = catalog.schemas.get(&schema) else {
+        let Some((home, target)) = catalog.schemas.get(&schema).zip(catalog.schemas.get(&target)) else {
             return Ok(());
         };
+        let new = (target.name.as_str(), new);
         let is_near = |schema: u32| {
             catalog
                 .schemas
@@ -100,7 +101,7 @@ impl Ddl<'_> {
     }
 
     /// Does something as if another catalog was the session's.
-    fn seeing<T>(&self, catalog: &Arc<Catalog>, act: impl FnOnce() -> T) -> T {
+    pub(super) fn seeing<T>(&self, catalog: &Arc<Catalog>, act: impl FnOnce() -> T) -> T {
         self.context.session.see(catalog);
         let done = act();
         self.context.session.see(&self.context.catalog);

@@ -183,9 +183,14 @@ fn reshape(value: &Datum, ty: u32, old: &Catalog, new: &Catalog) -> Datum {
 }
 
 fn in_use(table: &Relation, holder: &Relation, at: u16) -> SqlError {
-    let (table, column) = (&table.name, &holder.columns[usize::from(at)].name);
+    let (name, column) = (&table.name, &holder.columns[usize::from(at)].name);
+    let (kind, what) = if table.kind == RelationKind::Composite {
+        ("type", "it")
+    } else {
+        ("table", "its row type")
+    };
     let message = format!(
-        "cannot alter table \"{table}\" because column \"{}.{column}\" uses its row type",
+        "cannot alter {kind} \"{name}\" because column \"{}.{column}\" uses {what}",
         holder.name
     );
     SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)

@@ -1,10 +1,11 @@
 //! Storage parameters of tables, indexes and columns.
 //!
 //! They tune PostgreSQL's heap, vacuum and statistics, none of which exists here, and never change a result. Programs and dumps
-//! use them, so they are validated as PostgreSQL 15 validates them, and not stored.
+//! use them, so they are validated as PostgreSQL 15 validates them. Only those of indexes are stored, to be shown.
 
 use sqlparser::ast::Ident;
 
+use crate::catalog::{DeclaredMethod, IndexMethod};
 use crate::parse::ddl::Parameter;
 use crate::{SqlError, SqlResult, SqlState};
 
@@ -70,6 +71,13 @@ const GIN: &Known = &[
     ("gin_pending_list_limit", Values::Integer(64, i32::MAX)),
 ];
 
+const GIST: &Known = &[("buffering", Values::Automatic), FILLFACTOR];
+
+const BRIN: &Known = &[
+    ("autosummarize", Values::Boolean),
+    ("pages_per_range", Values::Integer(1, 131_072)),
+];
+
 const HNSW: &Known = &[
     ("ef_construction", Values::Integer(4, 1000)),
     ("m", Values::Integer(2, 100)),
@@ -91,12 +99,27 @@ pub(super) enum Holder {
     PartitionedTable,
     BtreeIndex,
     HashIndex,
+    GistIndex,
+    SpgistIndex,
+    BrinIndex,
     GinIndex,
     HnswIndex,
     Column,
 }
 
 impl Holder {
+    pub(super) fn index(method: IndexMethod, declared: Option<DeclaredMethod>) -> Self {
+        match (declared, method) {
+            (Some(DeclaredMethod::Hash), _) => Holder::HashIndex,
+            (Some(DeclaredMethod::Gist), _) => Holder::GistIndex,
+            (Some(DeclaredMethod::Spgist), _) => Holder::SpgistIndex,
+            (Some(DeclaredMethod::Brin), _) => Holder::BrinIndex,
+            (None, IndexMethod::Btree) => Holder::BtreeIndex,
+            (None, IndexMethod::Gin) => Holder::GinIndex,
+            (None, IndexMethod::Hnsw { .. }) => Holder::HnswIndex,
+        }
+    }
+
     pub(super) fn table(is_partitioned: bool) -> Self {
         if is_partitioned {
             Holder::PartitionedTable
@@ -111,7 +134,9 @@ impl Holder {
             (Holder::Table | Holder::PartitionedTable, Some("toast")) => &[VACUUM],
             (Holder::PartitionedTable, None) => &[],
             (Holder::BtreeIndex, None) => &[BTREE],
-            (Holder::HashIndex, None) => &[&[FILLFACTOR]],
+            (Holder::HashIndex | Holder::SpgistIndex, None) => &[&[FILLFACTOR]],
+            (Holder::GistIndex, None) => &[GIST],
+            (Holder::BrinIndex, None) => &[BRIN],
             (Holder::GinIndex, None) => &[GIN],
             (Holder::HnswIndex, None) => &[HNSW],
             (Holder::Column, None) => &[COLUMN],

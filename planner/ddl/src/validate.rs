@@ -118,9 +118,10 @@ impl Ddl<'_> {
         let proven = table.constraints[at].clone();
         let is_its = |own: &Constraint| match proven.kind {
             ConstraintKind::Check { .. } => own.name == proven.name && own.origin.inherited > 0,
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Foreign { .. } => {
-                own.origin.parent == Some(proven.id)
-            }
+            ConstraintKind::PrimaryKey { .. }
+            | ConstraintKind::Unique { .. }
+            | ConstraintKind::Exclusion { .. }
+            | ConstraintKind::Foreign { .. } => own.origin.parent == Some(proven.id),
         };
         for child in self.catalog().children_of(table.id).to_vec() {
             let Some(child) = self.so_far(child) else { continue };
@@ -152,7 +153,7 @@ impl Ddl<'_> {
                 }
                 self.rekey_rows(table).await
             }
-            ConstraintKind::Unique { index } => {
+            ConstraintKind::Unique { index } | ConstraintKind::Exclusion { index } => {
                 let index = table.indexes.iter().find(|candidate| candidate.id == *index).cloned();
                 match index {
                     Some(index) => self.fill_index(table, &index).await,

@@ -81,6 +81,7 @@ static FAMILIES: &[&[Function]] = &[
     wire::SPECIAL_FUNCTIONS,
     bits::FUNCTIONS,
     extension::FUNCTIONS,
+    extension::TYPE_FUNCTIONS,
     money::FUNCTIONS,
     network::FUNCTIONS,
     point::FUNCTIONS,

@@ -12,7 +12,6 @@ const STATEMENTS: &[&str] = &[
     "IMPORT FOREIGN SCHEMA",
     "LOAD",
     "PREPARE TRANSACTION",
-    "REINDEX",
     "ROLLBACK PREPARED",
     "SECURITY LABEL",
 ];
@@ -41,7 +40,7 @@ mod tests {
     fn statements_are_known_by_their_beginning() {
         for (text, expected) in [
             ("Security Label on table t is null", Some("SECURITY LABEL")),
-            ("reindex (verbose) table t", Some("REINDEX")),
+            ("cluster (verbose) t", Some("CLUSTER")),
             ("create table do (a int", None),
             ("\"do\"", None),
             ("", None),

@@ -158,6 +158,7 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         deferrable: false,
         method: Default::default(),
         is_building: false,
+        declared: Default::default(),
         nulls_not_distinct: false,
         keys: vec![IndexKey {
             class: None,
@@ -194,6 +195,7 @@ pub fn relation(id: u32, name: &str, columns: &[(&str, Type)]) -> Relation {
         family: Default::default(),
         triggers: Default::default(),
         row_security: Default::default(),
+        replica_identity: None,
         version: 1,
     }
 }

@@ -62,6 +62,12 @@ impl Builder {
         self.rows.extend(rows);
     }
 
+    /// Keeps the rows that have a value in a column.
+    pub fn retain(&mut self, column: &str, value: &Datum) {
+        let position = self.positions[column];
+        self.rows.retain(|row| row[position] == *value);
+    }
+
     /// The rows.
     pub fn finish(self) -> SystemRows {
         self.rows

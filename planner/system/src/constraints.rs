@@ -4,7 +4,7 @@ use planner_binder::foreign_key::Key;
 use storage::Datum;
 
 use super::builder::{Builder, column_numbers, id, maybe, oid_vector, oids, text, vector};
-use super::operator_classes::btree_class;
+use super::operator_classes::class_of_key;
 use super::pg_type::Physical;
 use super::schema::{own_types, part_oid, user};
 use super::{SystemContext, expression, functions, stored};
@@ -42,7 +42,9 @@ pub(super) fn columns_read(context: &SystemContext<'_>, table: &Relation, text: 
 /// The columns that a constraint is about.
 pub(super) fn constrained_columns(context: &SystemContext<'_>, table: &Relation, kind: &ConstraintKind) -> Vec<u16> {
     match kind {
-        ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } => {
+        ConstraintKind::PrimaryKey { index }
+        | ConstraintKind::Unique { index }
+        | ConstraintKind::Exclusion { index } => {
             let index = table.indexes.iter().find(|candidate| candidate.id == *index);
             index.map(key_columns).unwrap_or_default()
         }
@@ -102,6 +104,11 @@ pub(super) fn indexes(rows: &mut Builder, context: &SystemContext<'_>) {
                 ("indisunique", Datum::Bool(index.unique)),
                 ("indnullsnotdistinct", Datum::Bool(index.nulls_not_distinct)),
                 ("indisprimary", Datum::Bool(relation.is_primary(index))),
+                ("indisexclusion", Datum::Bool(index.is_exclusion())),
+                (
+                    "indisreplident",
+                    Datum::Bool(relation.replica_identity == Some(crate::catalog::ReplicaIdentity::Index(index.id))),
+                ),
                 ("indimmediate", Datum::Bool(!index.deferrable)),
                 (
                     "indisvalid",
@@ -116,10 +123,7 @@ pub(super) fn indexes(rows: &mut Builder, context: &SystemContext<'_>) {
                 ),
                 (
                     "indclass",
-                    oid_vector(keys().map(|key| {
-                        key.class
-                            .map_or_else(|| btree_class(key.ty.oid), |class| class.facts().oid)
-                    })),
+                    oid_vector((0..index.keys.len()).map(|key| class_of_key(index, key))),
                 ),
                 ("indoption", vector(options)),
                 (
@@ -169,10 +173,10 @@ pub(super) fn constraints(rows: &mut Builder, context: &SystemContext<'_>) {
     }
 }
 
-/// The index of a unique constraint that has expressions.
+/// The index of a unique or exclusion constraint that has expressions.
 fn expression_index<'a>(table: &'a Relation, kind: &ConstraintKind) -> Option<&'a Index> {
     let mut indexes = table.indexes.iter();
-    indexes.find(|index| *kind == ConstraintKind::Unique { index: index.id } && index.has_expressions())
+    indexes.find(|index| kind.index() == Some(index.id) && index.has_expressions())
 }
 
 /// Whether a key has a part that is no column, so that the standard's views cannot describe it.
@@ -226,6 +230,13 @@ fn of_kind(context: &SystemContext<'_>, table: &Relation, constraint: &Constrain
         // Of this kind, pg_dump and psql show the definition. Of a unique constraint they would list the columns.
         ConstraintKind::Unique { index } if is_on_expression(table, &constraint.kind) => key("x", *index),
         ConstraintKind::Unique { index } => key("u", *index),
+        ConstraintKind::Exclusion { index } => {
+            let own = table.indexes.iter().filter(|own| own.id == *index);
+            let keys = own.flat_map(|own| own.keys.iter().zip(&own.declared.operators));
+            let operators =
+                keys.map(|(key, symbol)| functions::operator_on(symbol, key.ty.oid).map_or(0, |operator| operator.oid));
+            [key("x", *index), vec![("conexclop", oids(operators))]].concat()
+        }
         ConstraintKind::Check { expression } => vec![
             ("contype", text("c")),
             ("connoinherit", Datum::Bool(constraint.origin.no_inherit)),
@@ -306,7 +317,7 @@ fn domain_constraints(rows: &mut Builder, context: &SystemContext<'_>) {
                     .into_iter()
                     .chain([
                         ("contype", text("c")),
-                        ("convalidated", Datum::Bool(true)),
+                        ("convalidated", Datum::Bool(!check.is_unproven)),
                         ("contypid", id(user.id)),
                         ("conbin", text(condition)),
                     ]),

@@ -1,4 +1,4 @@
-//! Operator classes: pg_opclass, pg_opfamily. B-trees and partition keys have only the default class of each type.
+//! Operator classes: pg_opclass, pg_opfamily.
 
 use std::collections::BTreeSet;
 
@@ -87,6 +87,15 @@ const CLASSES: &[(u32, u32, u32, &str, u32, &str)] = &[
     (HASH, oid::ANYMULTIRANGE, 10081, "multirange_ops", 4225, "multirange_ops"),
 ];
 
+/// The B-tree classes that are no defaults, in the same form.
+#[rustfmt::skip]
+const NAMED_CLASSES: &[(u32, u32, u32, &str, u32, &str)] = &[
+    (BTREE, oid::TEXT, 10044, "varchar_ops", 1994, "text_ops"),
+    (BTREE, oid::TEXT, 4217, "text_pattern_ops", 2095, "text_pattern_ops"),
+    (BTREE, oid::TEXT, 4218, "varchar_pattern_ops", 2095, "text_pattern_ops"),
+    (BTREE, oid::BPCHAR, 4219, "bpchar_pattern_ops", 2097, "bpchar_pattern_ops"),
+];
+
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     match name {
@@ -133,6 +142,18 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
     true
 }
 
+/// The class that a key of an index names, or else the one that it is stored with.
+pub(super) fn class_of_key(index: &crate::catalog::Index, position: usize) -> u32 {
+    let key = &index.keys[position];
+    let named = NAMED_CLASSES
+        .iter()
+        .find(|class| Some(class.3) == index.declared.class(position));
+    named
+        .map(|class| class.2)
+        .or(key.class.map(|class| class.facts().oid))
+        .unwrap_or_else(|| btree_class(key.ty.oid))
+}
+
 /// The class that orders a type.
 pub(super) fn btree_class(type_oid: u32) -> u32 {
     class(BTREE, type_oid)
@@ -145,7 +166,7 @@ pub(super) fn hash_class(type_oid: u32) -> u32 {
 
 fn class(method: u32, type_oid: u32) -> u32 {
     let input = match type_oid {
-        oid::VARCHAR => oid::TEXT,
+        oid::VARCHAR | oid::CITEXT | oid::LTREE => oid::TEXT,
         oid::CIDR => oid::INET,
         _ if types::range::element_as(oid::ANYRANGE, type_oid).is_some() => oid::ANYRANGE,
         _ if types::range::family_of(type_oid).is_some() => oid::ANYMULTIRANGE,
@@ -161,7 +182,7 @@ fn class(method: u32, type_oid: u32) -> u32 {
 }
 
 fn classes(rows: &mut Builder) {
-    for &(method, input, class, name, family, _) in CLASSES {
+    for (at, &(method, input, class, name, family, _)) in CLASSES.iter().chain(NAMED_CLASSES).enumerate() {
         rows.row([
             ("oid", id(class)),
             ("opcmethod", id(method)),
@@ -170,7 +191,7 @@ fn classes(rows: &mut Builder) {
             ("opcowner", id(BOOTSTRAP_ROLE)),
             ("opcfamily", id(family)),
             ("opcintype", id(input)),
-            ("opcdefault", Datum::Bool(true)),
+            ("opcdefault", Datum::Bool(at < CLASSES.len())),
         ]);
     }
 }
@@ -178,6 +199,7 @@ fn classes(rows: &mut Builder) {
 fn families(rows: &mut Builder) {
     let families: BTreeSet<_> = CLASSES
         .iter()
+        .chain(NAMED_CLASSES)
         .map(|&(method, .., family, name)| (family, method, name))
         .collect();
     for (family, method, name) in families {

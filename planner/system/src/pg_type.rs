@@ -7,7 +7,7 @@ use super::schema::{own_types, visible};
 use super::{SystemContext, expression, functions};
 use crate::Type;
 use crate::catalog::user_type::{LABEL_BASE, LABEL_GAP};
-use crate::catalog::{BOOTSTRAP_ROLE, Domain, PG_CATALOG, RelationKind, UserTypeKind};
+use crate::catalog::{BOOTSTRAP_ROLE, Domain, RelationKind, UserTypeKind};
 use crate::types::{self, oid};
 
 type Values = Vec<(&'static str, Datum)>;
@@ -73,7 +73,10 @@ pub(super) fn fill(rows: &mut Builder, context: &SystemContext<'_>) {
     let vector_schema = context.catalog.vector_schema(context.session);
     for info in types::all().iter().filter(|info| is_wanted(info.oid)) {
         let schema = match (types::vector::is_among([info.oid]), vector_schema) {
-            (false, _) => PG_CATALOG,
+            (false, _) => match super::routines::home(context, info.oid) {
+                Some(home) => home,
+                None => continue,
+            },
             (true, Some(home)) => home.id,
             (true, None) => continue,
         };
@@ -172,6 +175,7 @@ fn functions_of(type_oid: u32) -> Values {
         _ if element.is_some() => "array",
         Some(_) if type_oid == oid::REFCURSOR => "text",
         Some(_) if type_oid == oid::MONEY => "cash",
+        Some(_) if type_oid == oid::LTXTQUERY => "ltxtq",
         Some(info) if info.kind == b'r' => "range",
         Some(info) if info.kind == b'm' => "multirange",
         Some(info) => info.name,

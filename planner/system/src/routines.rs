@@ -64,7 +64,10 @@ fn pg_ts_config(rows: &mut Builder) {
 /// Fills one of these relations; `false` if it is not one of them.
 pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) -> bool {
     let has_vectors = context.catalog.vector_schema(context.session).is_some();
-    let exists = |types: &[u32]| has_vectors || !types::vector::is_among(types.iter().copied());
+    let exists = |types: &[u32]| {
+        (has_vectors || !types::vector::is_among(types.iter().copied()))
+            && types.iter().all(|ty| home(context, *ty).is_some())
+    };
     let built_in = functions::all().iter().filter(|function| {
         exists(function.args) && exists(&[function.returns]) && home(context, function.oid).is_some()
     });
@@ -414,7 +417,10 @@ fn pg_am(rows: &mut Builder, has_vectors: bool) {
         (2, "heap", "t"),
         (403, "btree", "i"),
         (405, "hash", "i"),
+        (783, "gist", "i"),
         (2742, "gin", "i"),
+        (4000, "spgist", "i"),
+        (3580, "brin", "i"),
     ]
     .into_iter()
     .chain(hnsw)

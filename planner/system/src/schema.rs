@@ -6,7 +6,9 @@ use super::builder::{Builder, access, id, is_system_view, maybe, text};
 use super::calls::last_value;
 use super::{SystemContext, attributes, constraints, deparse, partition, query, statistics};
 use crate::SqlResult;
-use crate::catalog::{ConstraintKind, Index, Relation, RelationKind, Schema, UserType, ViewCheck, acl};
+use crate::catalog::{
+    ConstraintKind, Index, Relation, RelationKind, ReplicaIdentity, Schema, UserType, ViewCheck, acl,
+};
 
 /// OID of the access method `heap`; psql shows tables by it.
 const HEAP: u32 = 2;
@@ -143,6 +145,10 @@ fn options(relation: &Relation) -> Datum {
     ] {
         options.extend(value.map(|value| format!("{name}={value}")));
     }
+    option_list(options)
+}
+
+fn option_list(options: Vec<String>) -> Datum {
     match options.is_empty() {
         true => Datum::Null,
         false => Datum::array(crate::types::oid::TEXT, options.iter().map(text).collect()),
@@ -231,7 +237,12 @@ fn classes(rows: &mut Builder, context: &SystemContext<'_>) {
             ("relispopulated", Datum::Bool(!relation.is_unpopulated)),
             (
                 "relreplident",
-                text(if relation.kind == RelationKind::Table { "d" } else { "n" }),
+                text(match relation.replica_identity {
+                    None if relation.kind == RelationKind::Table => "d",
+                    None | Some(ReplicaIdentity::Nothing) => "n",
+                    Some(ReplicaIdentity::Full) => "f",
+                    Some(ReplicaIdentity::Index(_)) => "i",
+                }),
             ),
             ("relispartition", Datum::Bool(relation.is_partition())),
             ("reloptions", options(relation)),
@@ -255,7 +266,16 @@ fn classes(rows: &mut Builder, context: &SystemContext<'_>) {
                 ("relname", text(&index.name)),
                 ("relnamespace", id(relation.schema)),
                 ("relowner", id(relation.owner)),
-                ("relam", id(index.method.oid())),
+                ("relam", id(index.shown_method().0)),
+                (
+                    "reloptions",
+                    option_list(
+                        deparse::index_parameters(index)
+                            .iter()
+                            .map(|(name, value)| format!("{name}={value}"))
+                            .collect(),
+                    ),
+                ),
                 ("relfilenode", id(if relation.is_partitioned() { 0 } else { index.id })),
                 ("reltuples", statistics::entry_count(relation, index)),
                 ("relhassubclass", Datum::Bool(has_partitions(context, relation, index))),

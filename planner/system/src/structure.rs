@@ -200,7 +200,9 @@ impl Edges {
                 AUTO,
             );
             match &constraint.kind {
-                ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } => {
+                ConstraintKind::PrimaryKey { index }
+                | ConstraintKind::Unique { index }
+                | ConstraintKind::Exclusion { index } => {
                     self.add((CLASS, *index, 0), itself, INTERNAL);
                 }
                 ConstraintKind::Foreign {

@@ -28,7 +28,7 @@ pub fn binary_output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &
         Datum::Float4(value) => out.extend(value.to_be_bytes()),
         Datum::Float8(value) => out.extend(value.to_be_bytes()),
         Datum::Numeric(value) => value.write_wire(out),
-        Datum::Text(_) | Datum::Bytea(_) | Datum::Record(_) if crate::special::is_special(ty.oid) => {
+        Datum::Text(_) | Datum::Bytea(_) | Datum::Record(_) | Datum::Jsonb(_) if crate::special::is_special(ty.oid) => {
             crate::special::send(ty.oid, datum, session, out)?
         }
         Datum::Text(value) if ty.oid == oid::CHAR => out.push(character::byte_of_char(value)),
@@ -232,7 +232,7 @@ impl<'a> Reader<'a> {
             oid::FLOAT4 => Datum::Float4(f32::from_be_bytes(self.take()?)),
             oid::FLOAT8 => Datum::Float8(f64::from_be_bytes(self.take()?)),
             oid::NUMERIC => Datum::Numeric(Numeric::read_wire(self.rest())?),
-            oid::TEXT | oid::VARCHAR | oid::BPCHAR | oid::UNKNOWN | oid::CSTRING | oid::REFCURSOR => {
+            oid::TEXT | oid::VARCHAR | oid::BPCHAR | oid::CITEXT | oid::UNKNOWN | oid::CSTRING | oid::REFCURSOR => {
                 Datum::Text(self.text(session)?.into())
             }
             oid::NAME => Datum::Text(character::fit_name(&self.text(session)?).into()),

@@ -95,3 +95,17 @@ pub fn write_char(value: &str, out: &mut String) {
         byte => super::bytes::write_escape(&[byte], out),
     }
 }
+
+/// A text as equality and order of its type see it: `bpchar` without trailing blanks, `citext` in lower case.
+pub fn compared(type_oid: u32, text: &str) -> std::borrow::Cow<'_, str> {
+    match type_oid {
+        crate::oid::BPCHAR => text.trim_end_matches(' ').into(),
+        crate::oid::CITEXT => text.to_ascii_lowercase().into(),
+        _ => text.into(),
+    }
+}
+
+/// Whether equal texts of a type can differ: see [`compared`].
+pub fn is_loose(type_oid: u32) -> bool {
+    matches!(type_oid, crate::oid::BPCHAR | crate::oid::CITEXT)
+}

@@ -29,6 +29,7 @@ pub fn input(ty: Type, text: &str, session: &dyn SessionFacts) -> SqlResult<Datu
         oid::TEXT
         | oid::VARCHAR
         | oid::BPCHAR
+        | oid::CITEXT
         | oid::UNKNOWN
         | oid::CSTRING
         | oid::REFCURSOR

@@ -26,4 +26,6 @@ oids! {
     JSONPATH_ARRAY 4073, RECORD_ARRAY 2287,
     // Of the extension `vector`, from the range that PostgreSQL leaves free.
     VECTOR 9300, VECTOR_ARRAY 9305,
+    // Of other extensions, in the ranges of `Extension::facts`.
+    CITEXT 9600, HSTORE 9700, LTREE 9800, LTREE_ARRAY 9801, LQUERY 9802, LQUERY_ARRAY 9803, LTXTQUERY 9804,
 }

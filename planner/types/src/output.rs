@@ -41,7 +41,7 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Str
         }
         Datum::Text(value) if ty.oid == oid::CHAR => character::write_char(value, out),
         Datum::Text(value) | Datum::Json(value) => out.push_str(value),
-        Datum::Bytea(_) | Datum::Record(_) if crate::special::is_special(ty.oid) => {
+        Datum::Bytea(_) | Datum::Record(_) | Datum::Jsonb(_) if crate::special::is_special(ty.oid) => {
             crate::special::write(ty.oid, datum, session, out)?
         }
         Datum::Bytea(value) if ty.oid == oid::VECTOR => crate::vector::write(value, out),
@@ -79,7 +79,12 @@ pub fn output(ty: Type, datum: &Datum, session: &dyn SessionFacts, out: &mut Str
                 .filter(|&element| reg::is_reg(element))
                 .unwrap_or(value.element_type);
             array::write(value, out, &mut |datum, out| {
-                output(Type::new(element), datum, session, out)
+                output(
+                    Type::with_modifier(element, if ty.oid == oid::RECORD_ARRAY { ty.modifier } else { -1 }),
+                    datum,
+                    session,
+                    out,
+                )
             })?;
         }
         Datum::Record(fields) => {

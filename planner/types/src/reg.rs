@@ -92,11 +92,17 @@ pub fn find(type_oid: u32, body: &str, session: &dyn SessionFacts) -> SqlResult<
 }
 
 fn find_type(body: &str, session: &dyn SessionFacts) -> SqlResult<Option<u32>> {
-    if let Some(ty) = name::parse_type(body)? {
-        return Ok(Some(ty.oid));
+    let built_in = name::parse_type(body)?.map(|ty| ty.oid);
+    let is_newer = |ty: u32| crate::special::is_special(super::element_of(ty).unwrap_or(ty));
+    if built_in.is_some_and(|ty| !is_newer(ty)) {
+        return Ok(built_in);
     }
     let (element, is_array) = name::split_array(body)?;
     let user = session.object_oid(oid::REGTYPE, element);
+    // Users could define `inet` or `money` before version 18, and those names keep their meaning.
+    if built_in.is_some() && user.is_none_or(|user| session.is_table_or_view(user)) {
+        return Ok(built_in);
+    }
     let user = if is_array { user.and_then(super::array_of) } else { user };
     // `_name` is the array type over `name`.
     let by_array_name = || {

@@ -151,6 +151,11 @@ pub trait SessionFacts: Send + Sync {
         None
     }
 
+    /// Whether a row type is that of a relation that CREATE TYPE did not make.
+    fn is_table_or_view(&self, _row_type: u32) -> bool {
+        false
+    }
+
     /// Types of the live columns of a row type, or `None` if the OID is none.
     fn composite_fields(&self, row_type: u32) -> Option<Arc<[Type]>> {
         self.composite_columns(row_type)

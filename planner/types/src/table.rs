@@ -89,7 +89,7 @@ static BY_OID: LazyLock<HashMap<u32, &'static TypeInfo, ahash::RandomState>> =
 static BY_NAME: LazyLock<HashMap<&'static str, &'static TypeInfo, ahash::RandomState>> = LazyLock::new(|| {
     TYPES
         .iter()
-        .filter(|info| !super::vector::is_among([info.oid]))
+        .filter(|info| !super::vector::is_among([info.oid]) && super::extension::Extension::owning(info.oid).is_none())
         .map(|info| (info.name, info))
         .collect()
 });
@@ -326,4 +326,14 @@ static TYPES: &[TypeInfo] = &[
     entry(6157, "_int8multirange", "int8multirange[]", -1, b'A', 4536, 0, b"bdx", 0),
     entry(9300, "vector", "vector", -1, b'U', 0, 9305, b"bie", 0),
     entry(9305, "_vector", "vector[]", -1, b'A', 9300, 0, b"bix", 0),
+    entry(9600, "citext", "citext", -1, b'S', 0, 9601, b"bix", 100),
+    entry(9601, "_citext", "citext[]", -1, b'A', 9600, 0, b"bix", 100),
+    entry(9700, "hstore", "hstore", -1, b'U', 0, 9701, b"bix", 0),
+    entry(9701, "_hstore", "hstore[]", -1, b'A', 9700, 0, b"bix", 0),
+    entry(9800, "ltree", "ltree", -1, b'U', 0, 9801, b"bix", 0),
+    entry(9801, "_ltree", "ltree[]", -1, b'A', 9800, 0, b"bix", 0),
+    entry(9802, "lquery", "lquery", -1, b'U', 0, 9803, b"bix", 0),
+    entry(9803, "_lquery", "lquery[]", -1, b'A', 9802, 0, b"bix", 0),
+    entry(9804, "ltxtquery", "ltxtquery", -1, b'U', 0, 9805, b"bix", 0),
+    entry(9805, "_ltxtquery", "ltxtquery[]", -1, b'A', 9804, 0, b"bix", 0),
 ];

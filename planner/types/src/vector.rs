@@ -137,10 +137,12 @@ pub fn check_dimensions(found: usize, expected: usize) -> SqlResult<()> {
     }
 }
 
-/// The name of the type or of its array type, with the schema if that is not on the search path; `None` for other types.
+/// The name of an extension's type or of its array type, with the schema if that is not on the search path; `None` for other types.
 pub fn qualified_name(ty: crate::Type, session: &dyn crate::SessionFacts) -> Option<String> {
-    let name = is_among([ty.oid]).then(|| session.object_name(crate::oid::REGTYPE, crate::oid::VECTOR))??;
-    Some(crate::format_type(ty).replacen("vector", &name, 1))
+    let element = crate::info(crate::element_of(ty.oid).unwrap_or(ty.oid))?;
+    let is_member = is_among([ty.oid]) || crate::extension::Extension::owning(ty.oid).is_some();
+    let name = is_member.then(|| session.object_name(crate::oid::REGTYPE, element.oid))??;
+    Some(crate::format_type(ty).replacen(element.name, &name, 1))
 }
 
 /// Whether a signature belongs to the extension.

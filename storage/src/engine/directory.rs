@@ -17,7 +17,7 @@ use super::worker::Worker;
 use super::{EngineError, salvage, watermark};
 
 /// The newest format that this version reads.
-pub(crate) const FORMAT_NEWEST: u32 = 13;
+pub(crate) const FORMAT_NEWEST: u32 = 14;
 /// The format of a new directory. Its node may join a cluster of the previous version, and be rolled back to that.
 const FORMAT_INITIAL: u32 = 8;
 /// First word of `VERSION`, so that the file explains itself.

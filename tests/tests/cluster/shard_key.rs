@@ -134,7 +134,7 @@ async fn survives_a_backup(cluster: &Cluster, expected: &str) -> Result<()> {
     ))?;
     run("restore --from backups --data restored --shards 3")?;
     let data = cluster.directory().join("restored");
-    assert_eq!(std::fs::read_to_string(data.join("VERSION"))?, "cambium 13\n");
+    assert_eq!(std::fs::read_to_string(data.join("VERSION"))?, "cambium 14\n");
     let server = Server::start_with(&data, &["--shards", "3"])?;
     assert_eq!(answer(&server.connect().await?, QUERIES).await, expected);
     Ok(())

@@ -16,8 +16,8 @@ use crate::ledger::eventually;
 type Level = (i32, u32);
 
 const OLD: Level = (13, 8);
-const PREVIOUS: Level = (17, 12);
-const NEW: Level = (18, 13);
+const PREVIOUS: Level = (18, 13);
+const NEW: Level = (19, 14);
 
 /// What a node is started as.
 #[derive(Clone, Copy)]
@@ -95,8 +95,8 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     let mut cluster = Cluster::empty()?;
     cluster.options = vec!["--shards".into(), shards.into()];
     let (old, last) = match previous {
-        Release::Binary(_) => (PREVIOUS, "17/13/17"),
-        Release::Current | Release::Held => (OLD, "13/13/18"),
+        Release::Binary(_) => (PREVIOUS, "18/13/18"),
+        Release::Current | Release::Held => (OLD, "13/13/19"),
     };
     // Each version admits the other.
     add(&mut cluster, previous, None).await?;
@@ -117,7 +117,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     }
     eventually(async || {
         let found = versions(&cluster, 1).await?;
-        let new = format!("{}/13/18", old.0);
+        let new = format!("{}/13/19", old.0);
         ensure!(found == [&new, &new, last], "{found:?}");
         Ok(())
     })
@@ -134,7 +134,7 @@ async fn upgrade(previous: Release<'_>, shards: &str, clients: Clients) -> Resul
     for node in 1..=3 {
         eventually(async || {
             let found = versions(&cluster, node).await?;
-            ensure!(found == ["18/13/18"; 3], "{found:?}");
+            ensure!(found == ["19/13/19"; 3], "{found:?}");
             is_at(&cluster, node, NEW).await
         })
         .await?;
@@ -207,8 +207,8 @@ fn refuses_a_backup(cluster: &Cluster, node: usize) -> Result<()> {
 
 async fn refuses_the_previous_release(cluster: &mut Cluster, previous: Release<'_>) -> Result<()> {
     let (at_joining, at_restart) = match previous {
-        Release::Binary(_) => ("upgraded to version 18", "of a newer version"),
-        Release::Current | Release::Held => ("upgraded to version 18", "cannot go back to version 13"),
+        Release::Binary(_) => ("upgraded to version 19", "of a newer version"),
+        Release::Current | Release::Held => ("upgraded to version 19", "cannot go back to version 13"),
     };
     let late = cluster.add(&[])?;
     install(cluster, late, previous, Some(1));
@@ -248,7 +248,7 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
         .output()?;
     let listed = String::from_utf8(listed.stdout)?;
     let words: Vec<&str> = listed.split_whitespace().collect();
-    ensure!(words.ends_with(&["13", "18", "13"]), "{listed}");
+    ensure!(words.ends_with(&["13", "19", "13"]), "{listed}");
     let query = "SELECT held_version FROM cambium.nodes";
     ensure!(
         cluster
@@ -263,16 +263,16 @@ async fn a_single_node_upgrades_by_itself_unless_it_is_held() -> Result<()> {
 
     start(&mut cluster, node, Release::Current).await?;
     eventually(async || {
-        ensure!(versions(&cluster, node).await? == ["18/13/18"]);
+        ensure!(versions(&cluster, node).await? == ["19/13/19"]);
         Ok(())
     })
     .await?;
     ensure!(format_of(&cluster.data(node))? == NEW.1);
     cluster.stop(node).await?;
-    for version in ["12", "19"] {
+    for version in ["12", "20"] {
         cluster.set_options(node, &["--hold-version", version]);
         let said = cluster.refused(node).await?;
-        ensure!(said.contains("13..=18"), "{said}");
+        ensure!(said.contains("13..=19"), "{said}");
     }
     cluster.finish().await
 }

@@ -8,6 +8,7 @@ mod catalogs;
 mod column_cache;
 mod definitions;
 mod depth;
+mod exclusion;
 mod foreign_keys;
 mod json_paths;
 mod memory;

@@ -56,4 +56,4 @@ pub use snapshot::{Description, Section, Snapshot};
 pub use state::State;
 
 /// The newest data format that changed keys, versions or catalog rows. Backups record it, and a newer one is not restored.
-pub const ROW_FORMAT: u32 = 13;
+pub const ROW_FORMAT: u32 = 14;

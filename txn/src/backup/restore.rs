@@ -65,6 +65,7 @@ pub fn restore(data: &Path, mut meta: MetaState, layout: &Layout, state: State<'
     })?;
     assert!(engine.shards()?.is_empty(), "the directory is new");
     let versions = [
+        consensus::Version::V19,
         consensus::Version::V18,
         consensus::Version::V16,
         consensus::Version::V15,

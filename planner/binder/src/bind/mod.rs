@@ -29,6 +29,7 @@ mod coerce;
 mod common;
 mod context;
 mod cte;
+pub(crate) mod ctid;
 mod domain;
 mod expr;
 mod from;

@@ -251,9 +251,7 @@ impl Binder<'_> {
     fn system_column(&mut self, found: Found, name: &str, position: Option<u32>) -> SqlResult<Option<Expr>> {
         self.need_row(found);
         let item = &self.scopes[found.level].items[found.item];
-        if item.relation.is_none() {
-            return Ok(None);
-        }
+        let Some(table) = &item.relation else { return Ok(None) };
         if let ("xmax", Some(id)) = (name, item.xmax) {
             return Ok(Some(Expr {
                 kind: ExprKind::Column(id),
@@ -262,6 +260,7 @@ impl Binder<'_> {
             }));
         }
         match name {
+            "ctid" => super::ctid::of(table, item.row_key, position).map(Some),
             "tableoid" => Ok(item.table_oid.map(|id| Expr {
                 kind: ExprKind::Column(id),
                 ty: Type::OID,

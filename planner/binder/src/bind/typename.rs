@@ -178,6 +178,9 @@ impl Binder<'_> {
         {
             return Ok(Type::new(array));
         }
+        if let Some((_, found)) = self.catalog.extension_type(self.session, schema, &last.value) {
+            return built_in(found);
+        }
         if self.catalog.is_vector_type(self.session, schema, &last.value) {
             return built_in(oid::VECTOR);
         }

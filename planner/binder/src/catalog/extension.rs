@@ -38,6 +38,28 @@ impl Catalog {
             .find(|installed| installed.id == id)
     }
 
+    /// The schema and OID of an extension's type or array type. Without a schema it is found whatever the search path is.
+    pub fn extension_type(
+        &self,
+        session: &dyn SessionView,
+        schema: Option<&str>,
+        name: &str,
+    ) -> Option<(&Schema, u32)> {
+        let (owner, info) = types::all()
+            .iter()
+            .filter(|info| info.name == name)
+            .find_map(|info| Some((Extension::owning(info.oid)?, info)))?;
+        let (home, _) = self.extension(session, owner)?;
+        schema
+            .is_none_or(|schema| schema == home.name)
+            .then_some((home, info.oid))
+    }
+
+    /// The name of an extension's type, with the schema if that is not on the search path.
+    pub fn extension_type_name(&self, session: &dyn SessionView, type_oid: u32) -> Option<String> {
+        Some(self.member_name(session, Extension::owning(type_oid)?, types::info(type_oid)?.sql_name))
+    }
+
     /// The name of a member of an extension, with the schema if that is not on the search path.
     pub fn member_name(&self, session: &dyn SessionView, extension: Extension, name: &str) -> String {
         match self.extension(session, extension) {

@@ -9,7 +9,7 @@ use crate::types::{self, oid};
 /// How an index finds rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexMethod {
-    /// One entry for each row, in the order of the keys. It also serves `USING hash`.
+    /// One entry for each row, in the order of the keys.
     #[default]
     Btree,
     /// One entry for each scalar of a document, element of an array, lexeme or trigram.
@@ -70,6 +70,10 @@ pub enum OperatorClass {
     Lexemes,
     /// The trigrams of a text.
     Trigrams,
+    /// The keys and pairs of an `hstore`.
+    Hstore,
+    /// The whole value of any type with an order, for `=`.
+    Scalar,
 }
 
 /// What the catalogs say of an operator class.
@@ -90,7 +94,7 @@ pub struct ClassFacts {
 
 impl OperatorClass {
     /// Every class.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Lexemes,
         Self::Trigrams,
         Self::Array,
@@ -99,6 +103,8 @@ impl OperatorClass {
         Self::VectorL2,
         Self::VectorInnerProduct,
         Self::VectorCosine,
+        Self::Hstore,
+        Self::Scalar,
     ];
 
     /// What the catalogs say of it.
@@ -107,6 +113,8 @@ impl OperatorClass {
             Self::Array => (10064, 2745, "array_ops", "gin", oid::ANYARRAY, true),
             Self::Lexemes => (10073, 3659, "tsvector_ops", "gin", oid::TSVECTOR, true),
             Self::Trigrams => (9598, 9599, "gin_trgm_ops", "gin", oid::TEXT, false),
+            Self::Hstore => (9798, 9799, "gin_hstore_ops", "gin", oid::HSTORE, true),
+            Self::Scalar => (9900, 9901, "scalar_ops", "gin", oid::ANYNONARRAY, true),
             Self::Jsonb => (10090, 4036, "jsonb_ops", "gin", oid::JSONB, true),
             Self::JsonbPath => (10091, 4037, "jsonb_path_ops", "gin", oid::JSONB, false),
             Self::VectorL2 => (9302, 9312, "vector_l2_ops", "hnsw", oid::VECTOR, false),
@@ -123,10 +131,16 @@ impl OperatorClass {
         }
     }
 
+    /// Whether it has entries for the keys of an object.
+    pub fn has_keys(self) -> bool {
+        matches!(self, Self::Jsonb | Self::Hstore)
+    }
+
     /// Whether it can index values of a type.
     pub fn accepts(self, ty: Type) -> bool {
         match types::element_of(ty.oid) {
             Some(element) => self == Self::Array && crate::functions::less(element).is_some(),
+            None if self == Self::Scalar => crate::functions::less(ty.oid).is_some(),
             None => self.facts().input == ty.oid || (self, ty.oid) == (Self::Trigrams, oid::VARCHAR),
         }
     }

@@ -10,6 +10,7 @@
 //! ```
 
 pub mod acl;
+mod declared;
 pub mod extension;
 pub mod family;
 mod granularity;
@@ -27,6 +28,7 @@ pub mod system;
 mod system_columns;
 pub mod system_key;
 pub mod trigger;
+mod usage_columns;
 pub mod user_type;
 mod vector;
 
@@ -34,6 +36,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 pub use acl::{Acl, Guarded, ObjectClass};
+pub use declared::{Declared, DeclaredMethod};
 pub use family::{BoundText, EdgeText, Family, Origin, PartitionKey, PartitionKeyPart, Strategy};
 pub use granularity::LockGranularity;
 pub use index_labels::{distinct_label, expression_label};

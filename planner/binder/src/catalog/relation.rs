@@ -98,6 +98,9 @@ pub struct Relation {
     /// Policies, and the security options of a view.
     #[serde(default, skip_serializing_if = "super::RowSecurity::is_default")]
     pub row_security: super::RowSecurity,
+    /// REPLICA IDENTITY, unless it is DEFAULT.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica_identity: Option<ReplicaIdentity>,
     /// Version for plan caches and apply checks; grows with every DDL on the relation.
     pub version: u64,
 }
@@ -221,6 +224,11 @@ pub enum ConstraintKind {
         /// Index id.
         index: u32,
     },
+    /// EXCLUDE, kept by the index of this id, which has the operators.
+    Exclusion {
+        /// Index id.
+        index: u32,
+    },
     /// CHECK (expression).
     Check {
         /// The expression.
@@ -247,6 +255,27 @@ pub enum ConstraintKind {
         /// MATCH FULL instead of MATCH SIMPLE.
         match_full: bool,
     },
+}
+
+impl ConstraintKind {
+    /// The index that the constraint owns.
+    pub fn index(&self) -> Option<u32> {
+        match self {
+            Self::PrimaryKey { index } | Self::Unique { index } | Self::Exclusion { index } => Some(*index),
+            Self::Check { .. } | Self::Foreign { .. } => None,
+        }
+    }
+}
+
+/// REPLICA IDENTITY: the columns that identify a changed row to a subscriber.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplicaIdentity {
+    /// All.
+    Full,
+    /// None.
+    Nothing,
+    /// Those of the index of this id.
+    Index(u32),
 }
 
 /// What a foreign key does when its parent goes away.
@@ -294,6 +323,9 @@ pub struct Index {
     pub include: Vec<u16>,
     /// Partial index: WHERE as SQL text.
     pub predicate: Option<String>,
+    /// What its definition says beyond this.
+    #[serde(default, skip_serializing_if = "super::Declared::is_default")]
+    pub declared: super::Declared,
     /// COMMENT ON INDEX.
     pub comment: Option<String>,
     /// The index of the partitioned table that this one belongs to.
@@ -443,6 +475,7 @@ impl Relation {
             family: Family::default(),
             triggers: Default::default(),
             row_security: Default::default(),
+            replica_identity: None,
             version: 0,
         }
     }
@@ -541,7 +574,10 @@ fn condition_and_key_texts<'a>(
         .iter_mut()
         .filter_map(|constraint| match &mut constraint.kind {
             ConstraintKind::Check { expression } => Some(expression),
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Foreign { .. } => None,
+            ConstraintKind::PrimaryKey { .. }
+            | ConstraintKind::Unique { .. }
+            | ConstraintKind::Exclusion { .. }
+            | ConstraintKind::Foreign { .. } => None,
         });
     let parts = family.key.iter_mut().flat_map(|key| &mut key.parts);
     checks

@@ -25,6 +25,7 @@ pub fn relations() -> &'static [Arc<Relation>] {
         DEFINITIONS
             .lines()
             .chain(MONITORING.lines())
+            .chain(super::usage_columns::USAGE.lines())
             .filter_map(define)
             .map(Arc::new)
             .collect()
@@ -67,6 +68,7 @@ fn define(line: &str) -> Option<Relation> {
         family: crate::catalog::Family::default(),
         triggers: Default::default(),
         row_security: Default::default(),
+        replica_identity: None,
         version: 0,
     })
 }

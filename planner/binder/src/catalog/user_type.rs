@@ -105,6 +105,9 @@ pub struct DomainCheck {
     pub name: String,
     /// The condition as SQL text.
     pub expression: String,
+    /// NOT VALID: stored values may violate it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unproven: bool,
     /// What it was compiled to when a value was first checked.
     #[serde(skip)]
     pub compiled: CompiledCheck,

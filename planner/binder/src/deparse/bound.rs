@@ -202,6 +202,7 @@ impl<'a> Deparser<'a> {
                 Some(written) => out.push_str(written),
                 None => self.write_column(*column, out),
             },
+            ExprKind::Call { function, args } if crate::bind::ctid::is_ctid(function) => self.write(&args[0], out),
             ExprKind::Call { function, args } => self.write_call(function, args, expr.ty, out),
             ExprKind::And(operands) => self.joined(operands, " AND ", Parent::And, out),
             ExprKind::Or(operands) => self.joined(operands, " OR ", Parent::Or, out),
@@ -440,7 +441,7 @@ impl<'a> Deparser<'a> {
         if plain == Type::new(oid::BIT) {
             return format!("\"bit\"{brackets}");
         }
-        if ty.oid == 0 || types::info(ty.oid).is_some() {
+        if ty.oid == 0 || (types::info(ty.oid).is_some() && types::extension::Extension::owning(ty.oid).is_none()) {
             return format_type(ty);
         }
         let name = self.session.object_name(oid::REGTYPE, plain.oid);

@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use sqlparser::ast as sql;
+
 use super::forms;
 use crate::bind::{Binder, OverRelation, Purpose};
 use crate::catalog::{Catalog, Relation};
@@ -11,7 +13,6 @@ use crate::deparse::bound::Deparser;
 use crate::deparse::names::Names;
 use crate::depth::Depth;
 use crate::eval::SessionView;
-use crate::types::oid;
 use crate::{Type, parse, stored};
 
 /// An expression over a table's row. What does not bind any more is shown as it is stored.
@@ -130,12 +131,8 @@ pub fn default(catalog: &Catalog, session: &dyn SessionView, text: &str, column:
     Depth::of_definition(text).run(|| {
         let nothing = Relation::system_placeholder();
         let find = |target| bound_to_show(catalog, session, &nothing, text, Purpose::Default, target);
-        let bound = match find(None) {
-            Some(bound) if bound.expr.ty.oid == oid::UNKNOWN || text == "NULL" || is_string(text) => {
-                find(Some(Type::new(column.oid)))
-            }
-            other => other,
-        };
+        let is_untyped = parse::parse_expression(text).is_ok_and(|tree| is_untyped_constant(&tree));
+        let bound = find(is_untyped.then(|| Type::new(column.oid)));
         let Some(bound) = bound else {
             return stored::text_sql(catalog, session, text);
         };
@@ -146,8 +143,14 @@ pub fn default(catalog: &Catalog, session: &dyn SessionView, text: &str, column:
     })
 }
 
-/// Whether a text is one string constant without a cast.
-fn is_string(text: &str) -> bool {
-    let inner = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
-    inner.is_some_and(|inner| !inner.replace("''", "").contains('\''))
+/// Whether an expression is a string or NULL without a cast, in any number of parentheses.
+fn is_untyped_constant(tree: &sql::Expr) -> bool {
+    match tree {
+        sql::Expr::Nested(inner) => is_untyped_constant(inner),
+        sql::Expr::Value(constant) => matches!(
+            constant.value,
+            sql::Value::SingleQuotedString(_) | sql::Value::DollarQuotedString(_) | sql::Value::Null
+        ),
+        _ => false,
+    }
 }

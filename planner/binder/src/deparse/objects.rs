@@ -8,6 +8,7 @@ use crate::catalog::{
     Catalog, Column, Constraint, ConstraintKind, Deferral, Index, IndexSource, ReferentialAction, Relation,
 };
 use crate::eval::SessionView;
+use crate::types::extension::Extension;
 pub use crate::types::quote_ident;
 
 /// A relation's name, with its schema unless the search path finds it without.
@@ -67,48 +68,9 @@ pub fn index(
     let mut text = format!(
         "CREATE {unique}INDEX {} ON {only}{table} USING {} (",
         quote_ident(&index.name),
-        index.method.name()
+        index.shown_method().1
     );
-    for i in 0..index.keys.len() {
-        if i > 0 {
-            text.push_str(", ");
-        }
-        text.push_str(&index_key(catalog, session, relation, index, i, is_pretty));
-        let key = &index.keys[i];
-        if let Some(class) = key.class.map(|class| class.facts()).filter(|class| !class.is_default) {
-            let name = match class.input {
-                crate::types::oid::VECTOR => catalog.vector_name(session, class.name),
-                crate::types::oid::TEXT => {
-                    catalog.member_name(session, crate::types::extension::Extension::PgTrgm, class.name)
-                }
-                _ => class.name.to_owned(),
-            };
-            let _ = write!(text, " {name}");
-        }
-        text.push_str(match (key.descending, key.nulls_first) {
-            (false, false) => "",
-            (true, true) => " DESC",
-            (false, true) => " NULLS FIRST",
-            (true, false) => " DESC NULLS LAST",
-        });
-    }
-    text.push(')');
-    if !index.include.is_empty() {
-        let _ = write!(text, " INCLUDE ({})", columns(relation, &index.include));
-    }
-    if index.nulls_not_distinct {
-        text.push_str(" NULLS NOT DISTINCT");
-    }
-    if let crate::catalog::IndexMethod::Hnsw { m, ef_construction } = index.method {
-        let parameters = crate::catalog::IndexMethod::HNSW_DEFAULTS
-            .into_iter()
-            .zip([m, ef_construction]);
-        let set = parameters.filter(|((_, default), value)| value != default);
-        let set: Vec<String> = set.map(|((name, _), value)| format!("{name}='{value}'")).collect();
-        if !set.is_empty() {
-            let _ = write!(text, " WITH ({})", set.join(", "));
-        }
-    }
+    text.push_str(&index_body(catalog, session, (relation, index), is_pretty, false));
     if let Some(predicate) = &index.predicate {
         let predicate = expression::over(
             catalog,
@@ -121,6 +83,85 @@ pub fn index(
         let _ = write!(text, " WHERE {predicate}");
     }
     text
+}
+
+/// From the first key of an index to its storage parameters.
+fn index_body(
+    catalog: &Catalog,
+    session: &dyn SessionView,
+    (relation, index): (&Relation, &Index),
+    is_pretty: bool,
+    has_operators: bool,
+) -> String {
+    let mut text = String::new();
+    for (i, key) in index.keys.iter().enumerate() {
+        if i > 0 {
+            text.push_str(", ");
+        }
+        text.push_str(&index_key(catalog, session, relation, index, i, is_pretty));
+        if let Some(name) = class_name(catalog, session, index, i) {
+            let _ = write!(text, " {name}");
+        }
+        text.push_str(match (key.descending, key.nulls_first) {
+            (false, false) => "",
+            (true, true) => " DESC",
+            (false, true) => " NULLS FIRST",
+            (true, false) => " DESC NULLS LAST",
+        });
+        if has_operators {
+            let symbol = &index.declared.operators[i];
+            let owner = Extension::owning(key.ty.oid).map(|owner| catalog.member_name(session, owner, symbol));
+            let _ = match owner.filter(|name| name != symbol) {
+                Some(name) => write!(text, " WITH OPERATOR({name})"),
+                None => write!(text, " WITH {symbol}"),
+            };
+        }
+    }
+    text.push(')');
+    if !index.include.is_empty() {
+        let _ = write!(text, " INCLUDE ({})", columns(relation, &index.include));
+    }
+    if index.nulls_not_distinct {
+        text.push_str(" NULLS NOT DISTINCT");
+    }
+    let quoted = |(name, value): (String, String)| match quote_ident(&value) == value {
+        true => format!("{name}={value}"),
+        false => format!("{name}='{value}'"),
+    };
+    let parameters: Vec<String> = index_parameters(index).into_iter().map(quoted).collect();
+    if !parameters.is_empty() {
+        let _ = write!(text, " WITH ({})", parameters.join(", "));
+    }
+    text
+}
+
+/// The storage parameters that an index was given: name and value.
+pub fn index_parameters(index: &Index) -> Vec<(String, String)> {
+    let crate::catalog::IndexMethod::Hnsw { m, ef_construction } = index.method else {
+        return index.declared.parameters.clone();
+    };
+    let parameters = crate::catalog::IndexMethod::HNSW_DEFAULTS
+        .into_iter()
+        .zip([m, ef_construction]);
+    parameters
+        .filter(|((_, default), value)| value != default)
+        .map(|((name, _), value)| (name.to_owned(), value.to_string()))
+        .collect()
+}
+
+/// The operator class of a key, unless it is the default of its type.
+fn class_name(catalog: &Catalog, session: &dyn SessionView, index: &Index, key: usize) -> Option<String> {
+    let stored = index.keys[key]
+        .class
+        .map(|class| class.facts())
+        .filter(|class| !class.is_default);
+    let name = index.declared.class(key).or(stored.map(|class| class.name))?;
+    Some(match name {
+        "gin_trgm_ops" | "gist_trgm_ops" => catalog.member_name(session, Extension::PgTrgm, name),
+        "citext_pattern_ops" => catalog.member_name(session, Extension::Citext, name),
+        _ if name.starts_with("vector_") => catalog.vector_name(session, name),
+        _ => name.to_owned(),
+    })
 }
 
 /// One key of an index: a column, a function call, or an expression in parentheses.
@@ -201,6 +242,25 @@ pub fn constraint(
             format!(
                 "UNIQUE {}{keys}",
                 if nulls_not_distinct { "NULLS NOT DISTINCT " } else { "" }
+            )
+        }
+        ConstraintKind::Exclusion { index } => {
+            let index = relation
+                .indexes
+                .iter()
+                .find(|own| own.id == *index)
+                .expect("a constraint's index is in its table");
+            let body = index_body(catalog, session, (relation, index), is_pretty, true);
+            let predicate = index.predicate.as_ref().map(|text| {
+                format!(
+                    " WHERE ({})",
+                    expression::over(catalog, session, relation, text, Purpose::IndexPredicate, is_pretty)
+                )
+            });
+            format!(
+                "EXCLUDE USING {} ({body}{}",
+                index.shown_method().1,
+                predicate.unwrap_or_default()
             )
         }
         ConstraintKind::Check { expression } => {

@@ -78,12 +78,7 @@ impl<'a> Compiler<'a> {
 
     /// Compiles an expression whose value is only compared and hashed (sort, group and join keys).
     pub fn compile_key(&mut self, expr: &Expr) -> SqlResult<Program> {
-        let program = self.compile(expr)?;
-        Ok(if expr.ty.oid == oid::BPCHAR {
-            program.trimmed()
-        } else {
-            program
-        })
+        Ok(self.compile(expr)?.into_key())
     }
 
     fn boxed(&mut self, expr: &Expr) -> SqlResult<Box<Node>> {
@@ -154,6 +149,21 @@ impl<'a> Compiler<'a> {
                 left: self.boxed(left)?,
                 right: self.boxed(right)?,
             },
+            ExprKind::Extreme { greatest, args } if expr.ty.oid == oid::CITEXT => {
+                let name = if *greatest { "citext_larger" } else { "citext_smaller" };
+                let mut level = self.nodes(args)?.into_vec();
+                // In pairs, so that many arguments make no deep tree.
+                while level.len() > 1 {
+                    level = level
+                        .chunks(2)
+                        .map(|pair| match pair {
+                            [one] => one.clone(),
+                            _ => Node::call(name, pair.to_vec(), expr.ty),
+                        })
+                        .collect();
+                }
+                level.pop().unwrap_or(Node::Literal(Datum::Null))
+            }
             ExprKind::Extreme { greatest, args } => Node::Extreme {
                 greatest: *greatest,
                 blank_padded: expr.ty.oid == oid::BPCHAR,
@@ -499,7 +509,7 @@ pub fn is_plain_equality(function: &Function) -> bool {
     ) || matches!(
         function.name,
         "numeric_eq" | "uuid_eq" | "byteaeq" | "interval_eq" | "jsonb_eq" | "timetz_eq"
-    )
+    ) || (function.name == "ltree_eq" && !function.is_routine())
 }
 
 /// A comparison, as it stands between two expressions, if the function is one whose meaning is the btree order.

@@ -67,9 +67,13 @@ impl Program {
         }
     }
 
-    /// The same value without the trailing blanks that bpchar's equality ignores.
-    pub fn trimmed(mut self) -> Self {
-        self.root = Node::TrimBlanks(Box::new(self.root));
+    /// The same value without what the equality of its type ignores: trailing blanks, or case.
+    pub fn into_key(mut self) -> Self {
+        self.root = match self.ty.oid {
+            crate::types::oid::BPCHAR => Node::TrimBlanks(Box::new(self.root)),
+            crate::types::oid::CITEXT => Node::call("lower", vec![self.root], self.ty),
+            _ => self.root,
+        };
         self
     }
 
@@ -96,6 +100,29 @@ impl Program {
             is_volatile: false,
             depth: Depth::default(),
         }
+    }
+}
+
+impl Node {
+    /// A call of a built-in function of texts, whose arguments and result have one type.
+    pub(super) fn call(name: &str, args: Vec<Node>, ty: Type) -> Node {
+        let is_of_text = |function: &&&Function| crate::types::category(function.returns) == b'S';
+        let function = *crate::functions::by_name(name)
+            .iter()
+            .find(is_of_text)
+            .expect("a built-in function");
+        let crate::functions::Body::Scalar(body) = function.body else {
+            unreachable!("{name} is a scalar function")
+        };
+        Node::Call(Box::new(Call {
+            function,
+            body,
+            strict: function.strict,
+            types: vec![ty; args.len()].into(),
+            args: args.into(),
+            result: ty,
+            memo: None,
+        }))
     }
 }
 

@@ -14,7 +14,6 @@ use crate::eval::{EvalContext, Program, SessionView};
 use crate::key_values::as_key;
 use crate::key_values::{describe_values, name_table};
 use crate::row_program::{RowProgram, row_program};
-use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type, types};
 
 /// A partitioned table ready to say where its rows belong.
@@ -41,10 +40,7 @@ impl Routing {
         for part in &key.parts {
             keys.push(match &part.source {
                 IndexSource::Column(at) => RowProgram {
-                    program: match part.ty.oid {
-                        oid::BPCHAR => Program::slot(usize::from(*at), part.ty).trimmed(),
-                        _ => Program::slot(usize::from(*at), part.ty),
-                    },
+                    program: Program::slot(usize::from(*at), part.ty).into_key(),
                     reads: vec![storage::Path::column(*at)],
                 },
                 IndexSource::Expression(text) => row_program(catalog, session, table, text, Purpose::Index, None)?,

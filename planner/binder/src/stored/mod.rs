@@ -238,7 +238,8 @@ pub(crate) fn qualify(catalog: &Catalog, session: &dyn SessionView, node: &mut i
         let user = || Some(catalog.user_type(session, None, name)?.schema);
         let home = relation(name)
             .or_else(user)
-            .or_else(|| relation(name.strip_prefix('_')?));
+            .or_else(|| relation(name.strip_prefix('_')?))
+            .or_else(|| Some(catalog.extension_type(session, None, name)?.0.id));
         let home = match types::lookup_name(name) {
             Some(_) if catalog.hides_built_in_type(session, name) => home,
             // A type that a user makes later must not change what the text means.
@@ -285,9 +286,12 @@ pub fn qualified_statement(catalog: &Catalog, session: &dyn SessionView, stateme
     let of_function = |name: &str| {
         let found = catalog.routines_named(session, None, name);
         let mut homes = found.iter().map(|function| catalog.routines[&function.oid].schema);
-        homes
-            .next()
-            .filter(|first| homes.all(|home| home == *first) && crate::functions::by_name(name).is_empty())
+        homes.next().filter(|first| {
+            homes.all(|home| home == *first)
+                && crate::functions::by_name(name)
+                    .iter()
+                    .all(|known| types::extension::Extension::owning(known.oid).is_some())
+        })
     };
     let _ = VisitMut::visit(
         &mut statement,
@@ -419,7 +423,7 @@ pub fn rename_schema(text: &str, old: &str, new: &str) -> SqlResult<String> {
 ///
 /// # Errors
 /// What parsing reports.
-pub fn rename_type(text: &str, old: (&str, &str), new: &str) -> SqlResult<Option<String>> {
+pub fn rename_type(text: &str, old: (&str, &str), new: (&str, &str)) -> SqlResult<Option<String>> {
     Depth::of_definition(text).run(|| {
         if !text.contains(old.1) {
             return Ok(None);
@@ -439,8 +443,11 @@ pub fn rename_type(text: &str, old: (&str, &str), new: &str) -> SqlResult<Option
                 _ => false,
             };
             if let Some(last) = name.0.last_mut().filter(|_| is_it) {
-                *last = ast::ObjectNamePart::Identifier(quoted_ident(new));
+                *last = ast::ObjectNamePart::Identifier(quoted_ident(new.1));
                 is_found = true;
+            }
+            if is_it && new.0 != old.0 {
+                *name = vec![quoted_ident(new.0), quoted_ident(new.1)].into();
             }
         });
         let renamed = changed_by(text, &mut names)?;

@@ -193,7 +193,8 @@ impl SessionFacts for OwnerSession<'_> {
             oid::REGCLASS => relation().or_else(|| Some(catalog.index(self, schema, &name)?.1.id)),
             oid::REGTYPE => relation()
                 .or_else(|| Some(catalog.user_type(self, schema, &name)?.id))
-                .or_else(|| catalog.is_vector_type(self, schema, &name).then_some(oid::VECTOR)),
+                .or_else(|| catalog.is_vector_type(self, schema, &name).then_some(oid::VECTOR))
+                .or_else(|| Some(catalog.extension_type(self, schema, &name)?.1)),
             oid::REGNAMESPACE => Some(catalog.schema_of(self, &name)?.id),
             oid::REGROLE => Some(catalog.role(&name)?.id),
             _ => None,

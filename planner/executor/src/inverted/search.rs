@@ -4,14 +4,17 @@ use storage::{Datum, JsonRef, Jsonb};
 use txn::{IndexId, KeyRange};
 
 use super::terms::{Kind, Names, Term};
+use crate::bound::Comparison;
 use crate::catalog::{Index, IndexKey, OperatorClass};
 use crate::eval::{EvalContext, Program};
 use crate::functions::{self, Function};
+use crate::optimizer::comparisons::key_comparison;
 use crate::relational::access::{Target, prefix_range};
 use crate::types::clauses::Clauses;
 use crate::types::search::{Connective, Query};
 use crate::types::sql_json::Requirement;
 use crate::{SqlResult, types};
+use planner_binder::key_values::key_value;
 
 /// How a scan uses an inverted index.
 #[derive(Clone, Debug)]
@@ -58,6 +61,8 @@ pub enum Test {
     Finds,
     /// LIKE and ILIKE
     IsLike,
+    /// `=` of scalars
+    IsValue,
 }
 
 impl Test {
@@ -77,13 +82,21 @@ impl Test {
             ("jsonb_path_match_opr", true) => Test::Matches,
             ("ts_match_vq", true) | ("ts_match_qv", false) => Test::Finds,
             ("textlike" | "texticlike", true) => Test::IsLike,
+            ("hs_contains", true) | ("hs_contained", false) => Test::Contains,
+            ("exist" | "exists_any", true) => Test::HasAnyKey,
+            ("exists_all", true) => Test::HasAllKeys,
+            _ if key_comparison(function) == Some(Comparison::Equal) => Test::IsValue,
             _ => return None,
         })
     }
 
     /// Whether a key of an operator class serves it.
     pub fn is_served_by(self, class: Option<OperatorClass>) -> bool {
-        class != Some(OperatorClass::JsonbPath) || !matches!(self, Test::HasAnyKey | Test::HasAllKeys)
+        match self {
+            _ if (self == Test::IsValue) != (class == Some(OperatorClass::Scalar)) => false,
+            Test::HasAnyKey | Test::HasAllKeys => class != Some(OperatorClass::JsonbPath),
+            _ => true,
+        }
     }
 
     fn terms(self, key: &IndexKey, value: &Datum) -> SqlResult<Clauses<Term>> {
@@ -99,6 +112,9 @@ impl Test {
             .filter_map(has_key);
         Ok(match (self, value) {
             (_, Datum::Null) => Clauses::any([]),
+            (Test::IsValue, _) => {
+                Clauses::any(key_value(value.clone(), key.ty).map(|value| Term::whole(&value, key.ty)))
+            }
             (Test::Finds, Datum::Text(query)) => Query::parse(query)?.as_ref().map_or(Clauses::any([]), lexemes),
             (Test::IsLike, Datum::Text(pattern)) => {
                 Clauses::all(types::trigram::of_pattern(pattern).map(Term::trigram))
@@ -175,7 +191,7 @@ fn contained(pattern: JsonRef<'_>) -> Clauses<Term> {
 /// Leaves out the clauses with keys, if there are others or the index has no keys. Most rows have the same keys.
 fn preferring_values(mut terms: Clauses<Term>, key: &IndexKey) -> Clauses<Term> {
     let has_values_only = |clause: &Vec<Term>| clause.iter().all(|term| term.kind == Kind::Value);
-    if key.class != Some(OperatorClass::Jsonb) || terms.0.iter().any(has_values_only) {
+    if !key.class.is_some_and(OperatorClass::has_keys) || terms.0.iter().any(has_values_only) {
         terms.0.retain(has_values_only);
     }
     terms

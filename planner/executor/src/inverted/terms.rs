@@ -101,6 +101,8 @@ impl Term {
     /// The terms of a value that is no document.
     fn all(key: &IndexKey, value: &Datum) -> SqlResult<BTreeSet<Term>> {
         Ok(match (value, key.class) {
+            (Datum::Null, _) => BTreeSet::new(),
+            (_, Some(OperatorClass::Scalar)) => BTreeSet::from([Term::whole(value, key.ty)]),
             (Datum::Array(array), _) if array.elements.is_empty() => BTreeSet::from([Term::EMPTY]),
             (Datum::Array(array), _) => Term::elements(array, key.ty),
             (Datum::Text(text), Some(OperatorClass::Lexemes)) => types::search::Document::parse(text)?
@@ -116,21 +118,23 @@ impl Term {
     /// The distinct elements of an array, without NULL.
     pub(super) fn elements(array: &storage::Array, ty: Type) -> BTreeSet<Term> {
         let element = Type::new(types::element_of(ty.oid).unwrap_or(array.element_type));
-        let term = |value: &Datum| {
-            let mut key = Vec::new();
-            encode_column(&mut key, &as_key(value, element), KeyOrder::default());
-            Term {
-                kind: Kind::Value,
-                value: 0,
-                names: Some(Names(xxh3_64(&key))),
-            }
-        };
         array
             .elements
             .iter()
             .filter(|value| !value.is_null())
-            .map(term)
+            .map(|value| Term::whole(value, element))
             .collect()
+    }
+
+    /// An element of an array, or a key of the class for scalars.
+    pub(super) fn whole(value: &Datum, ty: Type) -> Term {
+        let mut key = Vec::new();
+        encode_column(&mut key, &as_key(value, ty), KeyOrder::default());
+        Term {
+            kind: Kind::Value,
+            value: 0,
+            names: Some(Names(xxh3_64(&key))),
+        }
     }
 
     /// What its entries begin with, for the index's key of this position.
@@ -202,7 +206,10 @@ impl Place {
 
 impl Difference<'_> {
     fn of_values(&mut self, values: &[Datum; 2]) -> SqlResult<()> {
-        if matches!(self.key.class, Some(OperatorClass::Jsonb | OperatorClass::JsonbPath)) {
+        if matches!(
+            self.key.class,
+            Some(OperatorClass::Jsonb | OperatorClass::JsonbPath | OperatorClass::Hstore)
+        ) {
             let [old, new] = values.each_ref().map(|value| match value {
                 Datum::Jsonb(document) => Some(document.view()),
                 _ => None,
@@ -243,7 +250,7 @@ impl Difference<'_> {
     }
 
     fn of_members(&mut self, old: Option<JsonRef<'_>>, new: Option<JsonRef<'_>>, place: Place) -> SqlResult<()> {
-        let has_keys = self.key.class == Some(OperatorClass::Jsonb) && place.names == Names::default();
+        let has_keys = self.key.class.is_some_and(OperatorClass::has_keys) && place.names == Names::default();
         let kept = old
             .into_iter()
             .flat_map(JsonRef::members)

@@ -85,6 +85,8 @@ pub(super) enum Check {
         value: Bytes,
         values: Vec<Datum>,
     },
+    /// No row of the table may conflict with this one, if it still exists.
+    Exclusion { table: u32, key: Bytes },
     /// A constraint trigger is due.
     Trigger(RowEvent),
 }
@@ -93,7 +95,10 @@ impl Check {
     /// The table whose rows it is about.
     fn table(&self) -> u32 {
         match self {
-            Check::Child { table, .. } | Check::Parent { table, .. } | Check::Unique { table, .. } => *table,
+            Check::Child { table, .. }
+            | Check::Parent { table, .. }
+            | Check::Unique { table, .. }
+            | Check::Exclusion { table, .. } => *table,
             Check::Trigger(due) => due.triggers.table.id,
         }
     }
@@ -158,6 +163,16 @@ impl Deferred {
                 is_done: false,
             });
         }
+    }
+
+    /// Lets a check wait if the constraint that owns an index is deferred, and says whether it is.
+    fn wait_for_index(&mut self, table: &Relation, index: u32, name: Bytes, check: Check) -> bool {
+        let owner = table
+            .constraints
+            .iter()
+            .find(|constraint| constraint.kind.index() == Some(index));
+        let owner = owner.filter(|owner| self.is_deferred(owner.id, owner.deferral));
+        owner.map(|owner| self.wait(owner.id, name, check)).is_some()
     }
 
     /// What has to be looked at: its place, its constraint, and how.
@@ -427,23 +442,25 @@ impl Writer<'_> {
                 value,
                 values,
             } => {
-                let constraint = program.table.constraints.iter().find(|constraint| {
-                    matches!(&constraint.kind,
-                        ConstraintKind::PrimaryKey { index: id } | ConstraintKind::Unique { index: id } if id == index)
-                });
-                let Some(constraint) = constraint else {
-                    return Ok(Some(pending));
-                };
-                if !deferred.lock().is_deferred(constraint.id, constraint.deferral) {
-                    return Ok(Some(pending));
-                }
                 let check = Check::Unique {
                     table: program.table.id,
                     value: value.clone(),
                     values: values.clone(),
                 };
-                deferred.lock().wait(constraint.id, value.clone(), check);
-                return Ok(None);
+                let waits = deferred
+                    .lock()
+                    .wait_for_index(&program.table, *index, value.clone(), check);
+                return Ok((!waits).then_some(pending));
+            }
+            Pending::Exclusion { program, index, key } => {
+                let check = Check::Exclusion {
+                    table: program.table.id,
+                    key: key.clone(),
+                };
+                let waits = deferred
+                    .lock()
+                    .wait_for_index(&program.table, *index, key.clone(), check);
+                return Ok((!waits).then_some(pending));
             }
         };
         if !deferred.lock().is_deferred(constraint.id, constraint.deferral) {
@@ -519,17 +536,17 @@ impl Writer<'_> {
                     false => Ok(()),
                 }
             }
-            Check::Unique { table, value, values } => {
+            Check::Unique { table, .. } | Check::Exclusion { table, .. } => {
                 if relation(table).is_none() {
                     return Ok(());
                 }
                 let program = self.executor.program(&self.context, *table)?;
-                let mut all = program.table.constraints.iter();
-                let kind = all.find(|known| known.id == constraint).map(|known| known.kind.clone());
-                match kind {
-                    Some(ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index }) => {
+                let owner = program.table.constraints.iter().find(|known| known.id == constraint);
+                match (owner.and_then(|owner| owner.kind.index()), check) {
+                    (Some(index), Check::Unique { value, values, .. }) => {
                         self.check_unique(&program, index, value, values).await
                     }
+                    (Some(index), Check::Exclusion { key, .. }) => self.check_exclusion(&program, index, key).await,
                     _ => Ok(()),
                 }
             }

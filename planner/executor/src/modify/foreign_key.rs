@@ -51,6 +51,12 @@ pub(super) enum Pending {
         /// The table the row was in: the parent or a partition of it.
         table: Arc<Relation>,
     },
+    /// A row got an entry in the index of a deferrable exclusion constraint.
+    Exclusion {
+        program: Arc<TableProgram>,
+        index: u32,
+        key: Key,
+    },
     /// A row took this value of a unique index whose constraint is deferrable.
     Unique {
         program: Arc<TableProgram>,
@@ -124,6 +130,15 @@ impl ForeignKeyQueue {
             index,
             value: entry.value.clone(),
             values: entry.values.clone(),
+        });
+    }
+
+    /// A row got an entry in the index of a deferrable exclusion constraint.
+    pub(super) fn entered(&mut self, program: &Arc<TableProgram>, index: u32, key: &Key) {
+        self.pending.push_back(Pending::Exclusion {
+            program: program.clone(),
+            index,
+            key: key.clone(),
         });
     }
 
@@ -244,7 +259,7 @@ impl Writer<'_> {
         if !self.is_immediate && !self.context.session.enforces_foreign_keys() {
             self.queue
                 .pending
-                .retain(|pending| matches!(pending, Pending::Unique { .. }));
+                .retain(|pending| matches!(pending, Pending::Unique { .. } | Pending::Exclusion { .. }));
         }
         // While the statement waited for locks, somebody may have made other tables refer to the rows, or be partitions.
         if !self.context.catalog.is_private {
@@ -266,6 +281,7 @@ impl Writer<'_> {
                 continue;
             };
             match pending {
+                Pending::Exclusion { program, index, key } => self.check_exclusion(&program, index, &key).await?,
                 Pending::Unique {
                     program,
                     index,

@@ -134,7 +134,12 @@ impl Writer<'_> {
         let is_own_parent = program.table.constraints.iter().any(|constraint| {
             matches!(&constraint.kind, ConstraintKind::Foreign { table, .. } if *table == own || ancestors.contains(table))
         });
-        !is_own_parent && !program.table.indexes.iter().any(|index| index.deferrable)
+        !is_own_parent
+            && !program
+                .table
+                .indexes
+                .iter()
+                .any(|index| index.deferrable || index.is_exclusion())
     }
 
     async fn sort_row(&mut self, load: &mut TableLoad, row: &Row, number: RowNumber) -> SqlResult<()> {

@@ -15,6 +15,7 @@ pub mod backfill;
 pub mod deferred;
 pub mod delta;
 mod documents;
+pub mod exclusion;
 pub(crate) mod fire;
 mod footprint;
 pub mod foreign_key;

@@ -391,7 +391,7 @@ impl ModifyPlan {
                 let assigned = assignments(modify);
                 let exprs = assigned.iter().map(|assignment| &assignment.value).chain(recheck);
                 let exprs: Vec<&Expr> = exprs.collect();
-                let extra = source_columns(modify, source, *row_key, old_columns, &exprs);
+                let extra = source_columns(modify, source, old_columns, &exprs);
                 let columns: Vec<ColumnId> = [*row_key].into_iter().chain(extra.iter().copied()).collect();
                 let tables = match modify.source_oid {
                     None => vec![modify.table.clone()],
@@ -417,7 +417,7 @@ impl ModifyPlan {
                 actions
                     .iter()
                     .for_each(|action| action.for_each_expr(&mut |expr| exprs.push(expr)));
-                let extra = source_columns(modify, source, *row_key, old_columns, &exprs);
+                let extra = source_columns(modify, source, old_columns, &exprs);
                 let seen = columns_seen(actions, old_columns);
                 let columns = [*row_key].into_iter().chain(seen.iter().map(|(_, id)| *id));
                 let columns: Vec<ColumnId> = columns.chain(extra.iter().copied()).collect();
@@ -503,21 +503,14 @@ fn columns_seen(actions: &[MergeAction], old_columns: &[(u16, ColumnId)]) -> Vec
 }
 
 /// Columns of the source beside the target's own that expressions name.
-fn source_columns(
-    modify: &Modify,
-    source: &Rel,
-    row_key: ColumnId,
-    old_columns: &[(u16, ColumnId)],
-    exprs: &[&Expr],
-) -> Vec<ColumnId> {
+fn source_columns(modify: &Modify, source: &Rel, old_columns: &[(u16, ColumnId)], exprs: &[&Expr]) -> Vec<ColumnId> {
     let mut extra: Vec<ColumnId> = modify.source_oid.into_iter().collect();
     let produced = source.output_columns();
     let own = |id: ColumnId| {
-        id == row_key
-            || old_columns
-                .iter()
-                .chain(&modify.row_columns)
-                .any(|(_, known)| *known == id)
+        old_columns
+            .iter()
+            .chain(&modify.row_columns)
+            .any(|(_, known)| *known == id)
             || modify.table_oid == Some(id)
     };
     for expr in exprs

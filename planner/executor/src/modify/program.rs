@@ -72,6 +72,8 @@ pub struct IndexProgram {
     pub keys: Vec<RowProgram>,
     /// Predicate of a partial index.
     pub predicate: Option<RowProgram>,
+    /// The operators, if an exclusion constraint owns the index.
+    pub exclusion: Option<super::exclusion::Exclusion>,
     /// For each key that is only a place inside a document: the column and the path.
     pub(super) paths: Vec<Option<(u16, KeyPath)>>,
 }
@@ -186,6 +188,7 @@ impl TableProgram {
                 keys,
                 predicate,
                 paths: paths.collect(),
+                exclusion: super::exclusion::Exclusion::of(catalog, session, index)?,
             };
             match index.method {
                 IndexMethod::Btree => program.indexes.push(compiled),

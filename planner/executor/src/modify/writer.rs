@@ -19,6 +19,7 @@ use storage::{Action, Datum, Path, PathOp, Row};
 use txn::{AddIncrement, CommandId, Key, LockName, LockRequest, Mode, RowNumber, RowPart, RowWrite};
 
 use super::delta::{narrowed, operations};
+use super::exclusion;
 use super::foreign_key::ForeignKeyQueue;
 use super::index::{self, Entry};
 use super::program::TableProgram;
@@ -90,7 +91,7 @@ impl NewRow {
         ];
         requests.extend(
             self.entries()
-                .map(|(index, entry)| value_lock(&self.program.table, index, entry, key)),
+                .flat_map(|(index, entry)| entry_locks(&self.program.table, index, entry, key)),
         );
         requests.extend(new_key_lock(&self.program, key));
         requests
@@ -418,7 +419,7 @@ impl<'a> Writer<'a> {
                 let values: Vec<&Datum> = program.primary_key.iter().map(|at| &row[*at as usize]).collect();
                 return Err(self.unique_violation(&program.table, primary, values));
             }
-            for (index, entry) in entries.iter().filter(|(index, _)| index.unique) {
+            for (index, entry) in entries.iter().filter(|(index, _)| index.unique || index.is_exclusion()) {
                 if arbiters.contains(index) != is_arbiter {
                     continue;
                 }
@@ -428,6 +429,17 @@ impl<'a> Writer<'a> {
                 let Some(entry) = entry.as_ref().filter(|entry| !entry.is_distinct) else {
                     continue;
                 };
+                if index.is_exclusion() {
+                    if !is_arbiter {
+                        self.admit(program, index.id, [key, key], entry).await?;
+                    } else if let Some((other, _)) = self
+                        .excluded_by(program, exclusion::index_program(program, index.id), (key, entry))
+                        .await?
+                    {
+                        return Ok(Some(other));
+                    }
+                    continue;
+                }
                 if index.deferrable {
                     self.queue.took(program, index.id, entry);
                     continue;
@@ -497,7 +509,7 @@ impl<'a> Writer<'a> {
             .iter()
             .filter_map(|(index, entry)| Some((index, entry.as_ref()?)))
         {
-            requests.push(value_lock(&program.table, index, entry, key));
+            requests.extend(entry_locks(&program.table, index, entry, key));
         }
         self.lock(requests).await?;
         for (index, entry) in entries
@@ -565,12 +577,12 @@ impl<'a> Writer<'a> {
             requests.extend(
                 old_entry
                     .iter()
-                    .map(|entry| value_lock(&program.table, index, entry, key)),
+                    .flat_map(|entry| entry_locks(&program.table, index, entry, key)),
             );
             requests.extend(
                 new_entry
                     .iter()
-                    .map(|entry| value_lock(&program.table, index, entry, &new_key)),
+                    .flat_map(|entry| entry_locks(&program.table, index, entry, &new_key)),
             );
             changed.push((*index, old_entry.as_ref(), new_entry.as_ref(), is_same));
         }
@@ -597,6 +609,9 @@ impl<'a> Writer<'a> {
             }
         }
         for (index, _, new_entry, is_same) in &changed {
+            if let (true, Some(entry)) = (index.is_exclusion(), new_entry) {
+                self.admit(program, index.id, [key, &new_key], entry).await?;
+            }
             let (true, false, Some(entry)) = (index.unique, *is_same, new_entry) else {
                 continue;
             };
@@ -814,6 +829,12 @@ pub fn row_lock(table: u32, key: &Key, part: RowPart, mode: Mode) -> LockRequest
         mode,
         add: None,
     }
+}
+
+/// The locks that writing or removing an entry needs.
+fn entry_locks(table: &Relation, index: &Index, entry: &Entry, key: &Key) -> impl Iterator<Item = LockRequest> + use<> {
+    let group = (index.is_exclusion() && !entry.is_distinct).then(|| exclusion::group_lock(table, index, entry));
+    std::iter::once(value_lock(table, index, entry, key)).chain(group)
 }
 
 pub(super) fn value_lock(table: &Relation, index: &Index, entry: &Entry, key: &Key) -> LockRequest {

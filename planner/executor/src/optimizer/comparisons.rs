@@ -13,18 +13,18 @@ use crate::types::oid;
 pub(crate) fn key_comparison(function: &Function) -> Option<Comparison> {
     plain_comparison(function).or(match function.name {
         _ if function.is_routine() => None,
-        "bpchareq" | "enum_eq" => Some(Comparison::Equal),
-        "bpcharne" | "enum_ne" => Some(Comparison::NotEqual),
+        "bpchareq" | "enum_eq" | "citext_eq" | "ltree_eq" => Some(Comparison::Equal),
+        "bpcharne" | "enum_ne" | "citext_ne" | "ltree_ne" => Some(Comparison::NotEqual),
         "jsonb_eq" => Some(Comparison::Equal),
         "jsonb_ne" => Some(Comparison::NotEqual),
         "jsonb_lt" => Some(Comparison::Less),
         "jsonb_le" => Some(Comparison::LessOrEqual),
         "jsonb_gt" => Some(Comparison::Greater),
         "jsonb_ge" => Some(Comparison::GreaterOrEqual),
-        "bpcharlt" => Some(Comparison::Less),
-        "bpcharle" => Some(Comparison::LessOrEqual),
-        "bpchargt" => Some(Comparison::Greater),
-        "bpcharge" => Some(Comparison::GreaterOrEqual),
+        "bpcharlt" | "citext_lt" | "ltree_lt" => Some(Comparison::Less),
+        "bpcharle" | "citext_le" | "ltree_le" => Some(Comparison::LessOrEqual),
+        "bpchargt" | "citext_gt" | "ltree_gt" => Some(Comparison::Greater),
+        "bpcharge" | "citext_ge" | "ltree_ge" => Some(Comparison::GreaterOrEqual),
         _ => None,
     })
 }

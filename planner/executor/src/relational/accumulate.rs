@@ -109,12 +109,7 @@ impl AggregateProgram {
 
     /// What DISTINCT compares. Trailing blanks of a `character` value do not count.
     pub(crate) fn distinct_key(&self, args: &[Datum]) -> KeyValues {
-        let key = |(value, ty): (&Datum, &Type)| match value {
-            Datum::Text(text) if ty.oid == crate::types::oid::BPCHAR => {
-                Datum::text(text.trim_end_matches(' ').to_owned())
-            }
-            value => value.clone(),
-        };
+        let key = |(value, ty): (&Datum, &Type)| planner_binder::key_values::as_key(value, *ty).into_owned();
         args.iter().zip(&self.arg_types).map(key).collect()
     }
 

@@ -5,6 +5,7 @@ use storage::Datum;
 use super::at;
 use crate::CallTypes;
 use crate::SqlResult;
+use crate::types::character::{compared, is_loose};
 use crate::types::invalid::mismatch;
 use crate::types::oid;
 use crate::{Accumulator, compare};
@@ -27,7 +28,7 @@ impl Accumulator for Count {
 pub struct Extreme {
     best: Option<Datum>,
     is_max: bool,
-    is_padded: bool,
+    type_oid: u32,
 }
 
 impl Extreme {
@@ -35,7 +36,7 @@ impl Extreme {
         Self {
             best: None,
             is_max,
-            is_padded: types.args.first().is_some_and(|ty| ty.oid == oid::BPCHAR),
+            type_oid: types.args.first().map_or(oid::UNKNOWN, |ty| ty.oid),
         }
     }
 }
@@ -45,8 +46,8 @@ impl Accumulator for Extreme {
         let value = at(args, 0)?;
         let is_better = match (&self.best, value) {
             (None, _) => true,
-            (Some(Datum::Text(best)), Datum::Text(value)) if self.is_padded => {
-                let order = value.trim_end_matches(' ').cmp(best.trim_end_matches(' '));
+            (Some(Datum::Text(best)), Datum::Text(value)) => {
+                let order = compared(self.type_oid, value).cmp(&compared(self.type_oid, best));
                 if self.is_max { order.is_gt() } else { order.is_lt() }
             }
             (Some(best), value) => {
@@ -62,7 +63,7 @@ impl Accumulator for Extreme {
 
     fn remove(&mut self, args: &[Datum]) -> bool {
         let is_other = |(best, value)| compare::datums(best, value).is_ok_and(|order| order.is_ne());
-        !self.is_padded && self.best.as_ref().zip(args.first()).is_some_and(is_other)
+        !is_loose(self.type_oid) && self.best.as_ref().zip(args.first()).is_some_and(is_other)
     }
 
     fn finish(&self) -> SqlResult<Datum> {

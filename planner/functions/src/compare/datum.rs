@@ -6,8 +6,9 @@ use storage::{Array, Datum, Interval};
 
 use super::{Ordered, TimeTz};
 use crate::types::calendar::MICROS_PER_DAY;
+use crate::types::character::{compared, is_loose};
+use crate::types::format_type;
 use crate::types::record::natural_type;
-use crate::types::{format_type, oid};
 use crate::{SqlError, SqlResult, SqlState};
 
 /// Length of an interval in microseconds, counting 30 days a month.
@@ -69,10 +70,10 @@ pub fn datums(a: &Datum, b: &Datum) -> SqlResult<Ordering> {
 /// # Errors
 /// As [`datums`].
 pub fn arrays(a: &Array, b: &Array) -> SqlResult<Ordering> {
-    if a.element_type == oid::BPCHAR && b.element_type == oid::BPCHAR {
+    if is_loose(a.element_type) && a.element_type == b.element_type {
         for (x, y) in a.elements.iter().zip(&b.elements) {
             let order = match (x, y) {
-                (Datum::Text(x), Datum::Text(y)) => x.trim_end_matches(' ').cmp(y.trim_end_matches(' ')),
+                (Datum::Text(x), Datum::Text(y)) => compared(a.element_type, x).cmp(&compared(a.element_type, y)),
                 _ => datums(x, y)?,
             };
             if order.is_ne() {

@@ -91,7 +91,7 @@ pub(super) fn iso(datum: &Datum, style: &Arc<Style>) -> String {
 }
 
 /// Names and types of a record's fields; `f1`, `f2`, … where nothing is known.
-pub(super) fn fields<'a>(record: &'a [Datum], ty: Type, session: &dyn SessionFacts) -> Vec<(Cow<'a, str>, Type)> {
+pub(crate) fn fields<'a>(record: &'a [Datum], ty: Type, session: &dyn SessionFacts) -> Vec<(Cow<'a, str>, Type)> {
     let known = shape::fields(ty).or_else(|| session.composite_columns(ty.oid));
     let field = |(index, value): (usize, &Datum)| match known.as_ref().and_then(|known| known.get(index)) {
         Some((name, ty)) => (Cow::Owned(name.clone()), *ty),

@@ -29,6 +29,8 @@ pub(super) mod sql;
 mod text;
 mod tree;
 
+pub(crate) use encode::fields;
+
 use std::sync::Arc;
 
 use storage::{Array, Datum, Jsonb};

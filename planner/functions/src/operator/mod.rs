@@ -2,6 +2,7 @@
 
 mod arithmetic;
 mod comparison;
+mod extension;
 mod other;
 mod special;
 
@@ -36,4 +37,5 @@ pub static TABLES: &[&[Operator]] = &[
     comparison::OPERATORS,
     other::OPERATORS,
     special::OPERATORS,
+    extension::OPERATORS,
 ];

@@ -103,10 +103,23 @@ pub enum AlterTableAction {
     ForceRowSecurity(bool),
     /// `CLUSTER ON index`
     ClusterOn(Ident),
-    /// SET WITHOUT CLUSTER and SET WITHOUT OIDS, which hold for every table.
+    /// What holds for every table or has no effect: SET WITHOUT CLUSTER or OIDS, SET LOGGED or UNLOGGED, and the only tablespace
+    /// and access method.
     SetWithout,
+    /// REPLICA IDENTITY
+    ReplicaIdentity(ReplicaIdentity),
     /// A named action that is refused once the relation is found: IF EXISTS and 42P01 come first.
     Unsupported(&'static str),
+}
+
+/// The clause after REPLICA IDENTITY.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each variant is the clause of its name")]
+pub enum ReplicaIdentity {
+    Default,
+    Full,
+    Nothing,
+    UsingIndex(Ident),
 }
 
 /// An action on inheritance or partitions.
@@ -176,11 +189,6 @@ const UNSUPPORTED_ACTIONS: &[&str] = &[
     "NOT OF",
     "OF",
     "OPTIONS",
-    "REPLICA IDENTITY",
-    "SET ACCESS METHOD",
-    "SET LOGGED",
-    "SET TABLESPACE",
-    "SET UNLOGGED",
 ];
 
 impl Reader<'_, '_> {
@@ -254,9 +262,35 @@ impl Reader<'_, '_> {
             Action::ClusterOn(self.ident()?)
         } else if self.eat("set schema") {
             Action::SetSchema(self.ident()?)
-        } else if self.eat("set without cluster") || self.eat("set without oids") {
+        } else if self.eat("replica identity") {
+            let plain = [
+                ("default", ReplicaIdentity::Default),
+                ("full", ReplicaIdentity::Full),
+                ("nothing", ReplicaIdentity::Nothing),
+            ];
+            Action::ReplicaIdentity(match plain.into_iter().find(|(word, _)| self.eat(word)) {
+                Some((_, identity)) => identity,
+                None => {
+                    self.expect("using index")?;
+                    ReplicaIdentity::UsingIndex(self.ident()?)
+                }
+            })
+        } else if self.is_at("set tablespace") {
+            self.tablespace("set tablespace")?;
+            Action::SetWithout
+        } else if [
+            "set without cluster",
+            "set without oids",
+            "set logged",
+            "set unlogged",
+            "set access method heap",
+        ]
+        .iter()
+        .any(|phrase| self.eat(phrase))
+        {
             Action::SetWithout
         } else if self.eat("set") {
+            self.refuse(&[("access method", "a table access method other than heap")])?;
             Action::SetParameters(self.parenthesized_list(Self::parameter)?)
         } else if self.eat("reset") {
             Action::ResetParameters(self.parenthesized_list(Self::parameter)?)

@@ -3,8 +3,8 @@
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
-use super::Parameter;
 use super::reader::{Parse, Reader, syntax_error};
+use super::{IndexElement, Parameter};
 use crate::{SqlError, SqlState};
 
 /// A constraint over one or more columns of a table.
@@ -18,6 +18,29 @@ pub enum TableConstraint {
     Check(CheckConstraint),
     /// FOREIGN KEY or REFERENCES
     ForeignKey(ForeignKeyConstraint),
+    /// EXCLUDE
+    Exclusion(ExclusionConstraint),
+}
+
+/// An exclusion constraint.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ExclusionConstraint {
+    /// The name after CONSTRAINT.
+    pub name: Option<Ident>,
+    /// The access method after USING.
+    pub method: Option<Ident>,
+    /// The keys.
+    pub elements: Vec<IndexElement>,
+    /// The operator after WITH, for each key.
+    pub operators: Vec<String>,
+    /// INCLUDE
+    pub include: Vec<Ident>,
+    /// Storage parameters of the index.
+    pub parameters: Vec<Parameter>,
+    /// WHERE
+    pub predicate: Option<Box<Expr>>,
+    /// When it is checked.
+    pub deferral: Deferral,
 }
 
 /// A column of a key, or an expression in its place.
@@ -131,6 +154,7 @@ impl TableConstraint {
             Self::PrimaryKey(_) => ("PRIMARY KEY", not_valid.or(no_inherit)),
             Self::Unique(_) => ("UNIQUE", not_valid.or(no_inherit)),
             Self::ForeignKey(_) => ("FOREIGN KEY", no_inherit),
+            Self::Exclusion(_) => ("EXCLUDE", not_valid.or(no_inherit)),
             Self::Check(_) => (
                 "CHECK",
                 (attributes.deferral != Deferral::Never).then_some("DEFERRABLE"),
@@ -143,6 +167,7 @@ impl TableConstraint {
         match &mut self {
             Self::PrimaryKey(key) | Self::Unique(key) => key.deferral = attributes.deferral,
             Self::ForeignKey(key) => key.deferral = attributes.deferral,
+            Self::Exclusion(exclusion) => exclusion.deferral = attributes.deferral,
             Self::Check(check) => check.no_inherit = attributes.no_inherit,
         }
         Ok(self)
@@ -192,8 +217,9 @@ impl Reader<'_, '_> {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
         }
         let name = self.clause("constraint", Self::ident)?;
-        self.refuse(&[("exclude", "an exclusion constraint")])?;
-        let constraint = if self.eat("primary key") {
+        let constraint = if self.eat("exclude") {
+            TableConstraint::Exclusion(self.exclusion(name)?)
+        } else if self.eat("primary key") {
             TableConstraint::PrimaryKey(self.key(name, None)?)
         } else if self.eat("unique") {
             TableConstraint::Unique(self.key(name, None)?)
@@ -240,6 +266,42 @@ impl Reader<'_, '_> {
             parameters,
             deferral: Deferral::Never,
         })
+    }
+
+    fn exclusion(&mut self, name: Option<Ident>) -> Parse<ExclusionConstraint> {
+        let method = self.clause("using", Self::ident)?;
+        let pairs = self.parenthesized_list(|reader| Ok((reader.index_element()?, reader.exclusion_operator()?)))?;
+        let (elements, operators) = pairs.into_iter().unzip();
+        let include = self.list_clause("include", Self::ident)?;
+        let parameters = self.list_clause("with", Self::parameter)?;
+        self.tablespace("using index tablespace")?;
+        let predicate = self.clause("where", |reader| reader.parenthesized(Self::expr))?;
+        Ok(ExclusionConstraint {
+            name,
+            method,
+            elements,
+            operators,
+            include,
+            parameters,
+            predicate: predicate.map(Box::new),
+            deferral: Deferral::Never,
+        })
+    }
+
+    /// `WITH symbol` or `WITH OPERATOR(schema.symbol)`. Operators are found whatever their schema is.
+    fn exclusion_operator(&mut self) -> Parse<String> {
+        fn symbol(reader: &mut Reader<'_, '_>) -> Parse<String> {
+            if *reader.peek(1) == Token::Period {
+                reader.ident()?;
+                reader.expect_token(&Token::Period)?;
+            }
+            Ok(reader.parser.next_token().token.to_string())
+        }
+        self.expect("with")?;
+        match self.eat("operator") {
+            true => self.parenthesized(symbol),
+            false => symbol(self),
+        }
     }
 
     fn key_part(&mut self) -> Parse<KeyPart> {

@@ -42,6 +42,8 @@ pub enum DatabaseChange {
     Options(Vec<DatabaseOption>),
     /// OWNER TO
     OwnerTo(RoleSpec),
+    /// RENAME TO
+    RenameTo(Ident),
     /// SET or RESET.
     Setting(SettingChange),
 }
@@ -68,11 +70,12 @@ impl Reader<'_, '_> {
     pub(super) fn alter_database(&mut self) -> Parse<AlterDatabase> {
         let name = self.ident()?;
         self.refuse(&[
-            ("rename to", "ALTER DATABASE RENAME TO"),
             ("set tablespace", "ALTER DATABASE SET TABLESPACE"),
             ("refresh collation version", "ALTER DATABASE REFRESH COLLATION VERSION"),
         ])?;
-        let change = if self.eat("owner to") {
+        let change = if self.eat("rename to") {
+            DatabaseChange::RenameTo(self.ident()?)
+        } else if self.eat("owner to") {
             DatabaseChange::OwnerTo(self.role_spec()?)
         } else if self.is_at("set") || self.is_at("reset") {
             DatabaseChange::Setting(self.setting_change()?)

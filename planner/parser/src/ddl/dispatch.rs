@@ -67,6 +67,8 @@ pub(crate) fn parse(parser: &mut Parser<'_>, dialect: &CambiumDialect) -> Parse<
         Ddl::Refresh(reader.refresh()?)
     } else if reader.is_at("vacuum") || reader.is_at("analyze") || reader.is_at("analyse") {
         Ddl::Maintain(reader.maintain()?)
+    } else if reader.eat("reindex") {
+        Ddl::Reindex(reader.reindex()?)
     } else if reader.eat("truncate") {
         Ddl::Truncate(reader.truncate()?)
     } else {

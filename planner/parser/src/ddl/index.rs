@@ -66,6 +66,38 @@ pub enum IndexChange {
     Rename(Ident),
     /// ATTACH PARTITION, which names an index of a partition.
     Attach(ObjectName),
+    /// `SET (…)`
+    SetParameters(Vec<Parameter>),
+    /// `RESET (…)`
+    ResetParameters(Vec<Parameter>),
+    /// `ALTER COLUMN number SET STATISTICS target`
+    SetStatistics(u16, i32),
+    /// `SET TABLESPACE pg_default`, which holds for every index.
+    DefaultTablespace,
+}
+
+/// REINDEX
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reindex {
+    /// What the name means.
+    pub class: ReindexClass,
+    /// The index, table, schema or database.
+    pub name: ObjectName,
+    /// CONCURRENTLY
+    pub concurrently: bool,
+    /// The options in parentheses.
+    pub options: Vec<Parameter>,
+}
+
+/// The word after REINDEX.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each variant is the word of its name")]
+pub enum ReindexClass {
+    Index,
+    Table,
+    Schema,
+    Database,
+    System,
 }
 
 /// DROP INDEX
@@ -112,12 +144,12 @@ impl Reader<'_, '_> {
         })
     }
 
-    fn index_element(&mut self) -> Parse<IndexElement> {
+    pub(super) fn index_element(&mut self) -> Parse<IndexElement> {
         let expr = self.key_expr()?;
-        let is_ordering = ["asc", "desc", "nulls first", "nulls last"]
+        let is_keyword = ["asc", "desc", "nulls first", "nulls last", "with"]
             .iter()
             .any(|word| self.is_at(word));
-        let has_class = !is_ordering && matches!(self.peek(0), Token::Word(_));
+        let has_class = !is_keyword && matches!(self.peek(0), Token::Word(_));
         let operator_class = has_class.then(|| self.name()).transpose()?;
         if *self.peek(0) == Token::LParen {
             return unsupported("an operator class with parameters");
@@ -137,6 +169,7 @@ impl Reader<'_, '_> {
         // A lone word is a column even if it could start an expression, as `position` and `interval` can.
         match (self.peek(0), self.peek(1)) {
             (Token::Word(_), Token::Comma | Token::RParen) => Ok(Expr::Identifier(self.ident()?)),
+            (Token::Word(_), _) if self.is_ahead(1, "with") => Ok(Expr::Identifier(self.ident()?)),
             _ => self.expr(),
         }
     }
@@ -148,13 +181,40 @@ impl Reader<'_, '_> {
             IndexChange::Rename(self.ident()?)
         } else if self.eat("attach partition") {
             IndexChange::Attach(self.name()?)
+        } else if self.is_at("set tablespace") {
+            self.tablespace("set tablespace")?;
+            IndexChange::DefaultTablespace
+        } else if self.eat("set") {
+            IndexChange::SetParameters(self.parenthesized_list(Self::parameter)?)
+        } else if self.eat("reset") {
+            IndexChange::ResetParameters(self.parenthesized_list(Self::parameter)?)
+        } else if self.eat("alter") {
+            self.skip("column");
+            let column = self.integer()?;
+            self.expect("set statistics")?;
+            IndexChange::SetStatistics(column, self.integer()?)
         } else {
-            return unsupported("ALTER INDEX other than RENAME TO and ATTACH PARTITION");
+            return unsupported("this form of ALTER INDEX");
         };
         Ok(AlterIndex {
             name,
             if_exists,
             change,
+        })
+    }
+
+    pub(super) fn reindex(&mut self) -> Parse<Reindex> {
+        Ok(Reindex {
+            options: self.optional_list(Self::maintenance_option)?,
+            class: self.expect_one(&[
+                ("index", ReindexClass::Index),
+                ("table", ReindexClass::Table),
+                ("schema", ReindexClass::Schema),
+                ("database", ReindexClass::Database),
+                ("system", ReindexClass::System),
+            ])?,
+            concurrently: self.eat("concurrently"),
+            name: self.name()?,
         })
     }
 

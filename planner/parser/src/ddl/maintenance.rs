@@ -57,7 +57,7 @@ impl Reader<'_, '_> {
     }
 
     /// `name [value]`
-    fn maintenance_option(&mut self) -> Parse<Parameter> {
+    pub(super) fn maintenance_option(&mut self) -> Parse<Parameter> {
         let mut option = self.option_name()?;
         if !matches!(self.peek(0), Token::Comma | Token::RParen) {
             option.value = Some(self.option_value()?);

@@ -41,12 +41,14 @@ mod trigger;
 mod user_type;
 mod view;
 
-pub use alter_table::{AlterTable, AlterTableAction, ColumnChange, HierarchyChange, IdentityChange, RelationClass};
+pub use alter_table::{
+    AlterTable, AlterTableAction, ColumnChange, HierarchyChange, IdentityChange, RelationClass, ReplicaIdentity,
+};
 pub use column::{ColumnDef, ColumnOption, Generated};
 pub use comment::{Comment, CommentTarget};
 pub use constraint::{
-    CheckConstraint, Deferral, ForeignKeyConstraint, KeyConstraint, KeyPart, KeyUsingIndex, ReferentialAction,
-    TableConstraint,
+    CheckConstraint, Deferral, ExclusionConstraint, ForeignKeyConstraint, KeyConstraint, KeyPart, KeyUsingIndex,
+    ReferentialAction, TableConstraint,
 };
 pub use database::{AlterDatabase, CreateDatabase, DatabaseChange, DatabaseOption, DropDatabase};
 pub(crate) use dispatch::parse;
@@ -55,7 +57,7 @@ pub use function::{
     AlterFunction, ArgumentMode, CreateAggregate, CreateFunction, DropFunction, FunctionArgument, FunctionBody,
     FunctionChange, FunctionName, FunctionOptions, FunctionResult, LIKE_COLUMN, Parallel, RoutineClass, Volatility,
 };
-pub use index::{AlterIndex, CreateIndex, DropIndex, IndexChange, IndexElement};
+pub use index::{AlterIndex, CreateIndex, DropIndex, IndexChange, IndexElement, Reindex, ReindexClass};
 pub use lock::{Lock, LockMode, TableRef, Truncate};
 pub use maintenance::{Maintain, MaintainedTable};
 pub use parameter::Parameter;
@@ -67,14 +69,16 @@ pub use trigger::{
 };
 
 pub use role::{
-    AlterRole, AlterRoleSetting, CreateRole, DropRole, ReassignOwned, RoleChange, RoleOptions, RoleSpec, SettingChange,
+    AlterRole, AlterRoleSetting, CreateRole, DropOwned, DropRole, ReassignOwned, RoleChange, RoleOptions, RoleSpec,
+    SettingChange,
 };
 pub use schema::{AlterSchema, CreateExtension, CreateSchema, SchemaChange};
 pub use sequence::{AlterSequence, CreateSequence, Restart, SequenceOptions};
 pub(crate) use table::select_into;
 pub use table::{CreateTable, CreateTableAs, LikeOptions, OnCommit, TableElement};
 pub use user_type::{
-    AlterType, Attribute, CreateDomain, CreateType, DomainCheck, LabelPosition, TypeChange, TypeDefinition,
+    AlterType, Attribute, AttributeChange, CreateDomain, CreateType, DomainChange, DomainCheck, LabelPosition,
+    TypeChange, TypeDefinition,
 };
 pub use view::{CreateMaterializedView, CreateView, Refresh};
 
@@ -113,7 +117,7 @@ pub enum Ddl {
     DropDatabase(DropDatabase),
     DropFunction(DropFunction),
     DropIndex(DropIndex),
-    DropOwned(Vec<RoleSpec>),
+    DropOwned(DropOwned),
     DropPart(DropPart),
     DropRole(DropRole),
     Grant(Grant),
@@ -122,6 +126,7 @@ pub enum Ddl {
     Maintain(Maintain),
     ReassignOwned(ReassignOwned),
     Refresh(Refresh),
+    Reindex(Reindex),
     RenamePart(TablePart, sqlparser::ast::Ident),
     AlterIndex(AlterIndex),
     Truncate(Truncate),
@@ -188,6 +193,7 @@ impl Ddl {
             Ddl::ReassignOwned(_) => "REASSIGN OWNED",
             Ddl::Refresh(_) => "REFRESH MATERIALIZED VIEW",
             Ddl::AlterIndex(_) => "ALTER INDEX",
+            Ddl::Reindex(_) => "REINDEX",
             Ddl::Truncate(_) => "TRUNCATE TABLE",
         }
     }
@@ -199,6 +205,13 @@ impl Ddl {
             Ddl::Maintain(maintain) if maintain.is_vacuum => Some("VACUUM"),
             Ddl::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             Ddl::DropIndex(drop) if drop.concurrently => Some("DROP INDEX CONCURRENTLY"),
+            Ddl::Reindex(reindex) => match reindex.class {
+                _ if reindex.concurrently => Some("REINDEX CONCURRENTLY"),
+                ReindexClass::Index | ReindexClass::Table => None,
+                ReindexClass::Schema => Some("REINDEX SCHEMA"),
+                ReindexClass::Database => Some("REINDEX DATABASE"),
+                ReindexClass::System => Some("REINDEX SYSTEM"),
+            },
             _ => None,
         }
     }

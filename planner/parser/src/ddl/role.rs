@@ -102,6 +102,15 @@ pub struct DropRole {
     pub if_exists: bool,
 }
 
+/// DROP OWNED
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DropOwned {
+    /// The roles after BY.
+    pub roles: Vec<RoleSpec>,
+    /// CASCADE
+    pub cascade: bool,
+}
+
 /// REASSIGN OWNED
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReassignOwned {
@@ -255,10 +264,10 @@ impl Reader<'_, '_> {
         Ok(ReassignOwned { old, new })
     }
 
-    pub(super) fn drop_owned(&mut self) -> Parse<Vec<RoleSpec>> {
-        let roles = self.list(Self::role_spec)?;
-        // CASCADE concerns owned objects, and the handler refuses a role that has any.
-        self.cascade();
-        Ok(roles)
+    pub(super) fn drop_owned(&mut self) -> Parse<DropOwned> {
+        Ok(DropOwned {
+            roles: self.list(Self::role_spec)?,
+            cascade: self.cascade(),
+        })
     }
 }

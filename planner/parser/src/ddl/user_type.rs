@@ -4,7 +4,7 @@ use sqlparser::ast::{DataType, Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 
 use super::RoleSpec;
-use super::reader::{Parse, Reader, unsupported};
+use super::reader::{Parse, Reader};
 use crate::{SqlError, SqlState};
 
 /// CREATE TYPE
@@ -79,6 +79,9 @@ pub struct AlterType {
 pub enum TypeChange {
     RenameTo(Ident),
     OwnerTo(RoleSpec),
+    SetSchema(Ident),
+    Domain(DomainChange),
+    Attributes(Vec<AttributeChange>),
     AddValue {
         label: String,
         if_not_exists: bool,
@@ -87,6 +90,46 @@ pub enum TypeChange {
     RenameValue {
         old: String,
         new: String,
+    },
+}
+
+/// An action that only a domain has.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "variants and fields are the clauses of their names")]
+pub enum DomainChange {
+    /// SET DEFAULT, or DROP DEFAULT.
+    Default(Option<Box<Expr>>),
+    /// SET NOT NULL, or DROP NOT NULL.
+    NotNull(bool),
+    AddCheck {
+        check: Box<DomainCheck>,
+        not_valid: bool,
+    },
+    DropConstraint {
+        name: Ident,
+        if_exists: bool,
+    },
+    RenameConstraint {
+        old: Ident,
+        new: Ident,
+    },
+    ValidateConstraint(Ident),
+}
+
+/// An action on an attribute of a composite type.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "variants and fields are the clauses of their names")]
+pub enum AttributeChange {
+    Add(Attribute),
+    Drop {
+        name: Ident,
+        if_exists: bool,
+        cascade: bool,
+    },
+    SetType(Attribute),
+    Rename {
+        old: Ident,
+        new: Ident,
     },
 }
 
@@ -167,8 +210,10 @@ impl Reader<'_, '_> {
             TypeChange::RenameTo(self.ident()?)
         } else if self.eat("owner to") {
             TypeChange::OwnerTo(self.role_spec()?)
+        } else if self.eat("set schema") {
+            TypeChange::SetSchema(self.ident()?)
         } else if is_domain {
-            return unsupported("ALTER DOMAIN other than RENAME TO and OWNER TO");
+            TypeChange::Domain(self.domain_change()?)
         } else if self.eat("add value") {
             TypeChange::AddValue {
                 if_not_exists: self.eat("if not exists"),
@@ -181,14 +226,82 @@ impl Reader<'_, '_> {
             let new = self.string()?;
             TypeChange::RenameValue { old, new }
         } else {
-            self.refuse(&[("set schema", "ALTER TYPE SET SCHEMA"), ("set", "ALTER TYPE SET")])?;
-            return unsupported("changing the attributes of a composite type");
+            self.refuse(&[("set", "ALTER TYPE SET")])?;
+            TypeChange::Attributes(self.list(Self::attribute_change)?)
         };
         Ok(AlterType {
             name,
             is_domain,
             change,
         })
+    }
+
+    fn domain_change(&mut self) -> Parse<DomainChange> {
+        Ok(if self.eat("set default") {
+            DomainChange::Default(Some(Box::new(self.expr()?)))
+        } else if self.eat("drop default") {
+            DomainChange::Default(None)
+        } else if let Some(not_null) = self.choose(&[("set not null", true), ("drop not null", false)]) {
+            DomainChange::NotNull(not_null)
+        } else if self.eat("drop constraint") {
+            let (if_exists, name) = (self.eat("if exists"), self.ident()?);
+            // Nothing can depend on a check.
+            self.cascade();
+            DomainChange::DropConstraint { name, if_exists }
+        } else if self.eat("rename constraint") {
+            let old = self.ident()?;
+            self.expect("to")?;
+            DomainChange::RenameConstraint {
+                old,
+                new: self.ident()?,
+            }
+        } else if self.eat("validate constraint") {
+            DomainChange::ValidateConstraint(self.ident()?)
+        } else {
+            self.expect("add")?;
+            let name = self.clause("constraint", Self::ident)?;
+            self.expect("check")?;
+            let check = Box::new(DomainCheck {
+                name,
+                expr: self.parenthesized(Self::expr)?,
+            });
+            DomainChange::AddCheck {
+                check,
+                not_valid: self.eat("not valid"),
+            }
+        })
+    }
+
+    fn attribute_change(&mut self) -> Parse<AttributeChange> {
+        let change = if self.eat("add attribute") {
+            AttributeChange::Add(self.attribute()?)
+        } else if self.eat("drop attribute") {
+            AttributeChange::Drop {
+                if_exists: self.eat("if exists"),
+                name: self.ident()?,
+                cascade: self.cascade(),
+            }
+        } else if self.eat("rename attribute") {
+            let old = self.ident()?;
+            self.expect("to")?;
+            AttributeChange::Rename {
+                old,
+                new: self.ident()?,
+            }
+        } else {
+            self.expect("alter attribute")?;
+            let name = self.ident()?;
+            self.skip("set data");
+            self.expect("type")?;
+            AttributeChange::SetType(Attribute {
+                name,
+                data_type: self.data_type()?,
+                collation: self.clause("collate", Self::name)?,
+            })
+        };
+        // Here CASCADE reaches only typed tables, of which there are none.
+        self.cascade();
+        Ok(change)
     }
 
     fn label_position(&mut self) -> Parse<LabelPosition> {

@@ -227,7 +227,8 @@ impl Calls<'_> {
         }
         found.map_or(Datum::Null, |(_, (base, check))| {
             let text = expression::over_value(self.catalog, self.session, base, &check.expression, is_pretty);
-            Datum::text(format!("CHECK ({text})"))
+            let validity = if check.is_unproven { " NOT VALID" } else { "" };
+            Datum::text(format!("CHECK ({text}){validity}"))
         })
     }
 

@@ -67,6 +67,7 @@ pub(super) fn table_constraints(rows: &mut Builder, context: &SystemContext<'_>)
     for (table, constraint) in all(context, ON_CONSTRAINTS) {
         let (kind, unique) = match constraint.kind {
             ConstraintKind::PrimaryKey { .. } => ("PRIMARY KEY", None),
+            ConstraintKind::Exclusion { .. } => continue,
             ConstraintKind::Unique { index } => ("UNIQUE", table.indexes.iter().find(|own| own.id == index)),
             ConstraintKind::Check { .. } => ("CHECK", None),
             ConstraintKind::Foreign { .. } => ("FOREIGN KEY", None),
@@ -89,7 +90,9 @@ pub(super) fn key_column_usage(rows: &mut Builder, context: &SystemContext<'_>) 
         let in_parent = match &constraint.kind {
             ConstraintKind::Check { .. } => continue,
             kind if crate::constraints::is_on_expression(table, kind) => continue,
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => Vec::new(),
+            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Exclusion { .. } => {
+                Vec::new()
+            }
             ConstraintKind::Foreign { table, referenced, .. } => {
                 let keys = supporting_index(context.catalog, *table, referenced)
                     .map(key_columns)

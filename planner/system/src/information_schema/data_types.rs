@@ -1,9 +1,9 @@
-//! Types as the standard describes them: the columns that several views share, and the views `domains` and `element_types`.
+//! Types as the standard describes them: the columns that several views share, and the views of types and collations.
 
 use storage::Datum;
 
 use super::routines::{specific_name, usable_routines};
-use super::{Values, database, tables_of};
+use super::{Values, database, qualified, tables_of};
 use crate::attributes::declared_type;
 use crate::builder::{Builder, maybe, text};
 use crate::catalog::{PG_CATALOG, RelationKind, UserTypeKind};
@@ -20,11 +20,13 @@ const C_COLLATION: u32 = 950;
 pub(super) fn names(context: &SystemContext<'_>, type_oid: u32) -> [Datum; 3] {
     let element = types::element_of(type_oid);
     if let Some(info) = types::info(type_oid) {
+        let home = crate::routines::home(context, type_oid).unwrap_or(PG_CATALOG);
         let standard = match element.or(types::vector_element(type_oid)) {
             Some(_) => "ARRAY".to_owned(),
+            None if home != PG_CATALOG => "USER-DEFINED".to_owned(),
             None => types::format_type(Type::new(type_oid)),
         };
-        return [text(standard), schema_name(context, PG_CATALOG), text(info.name)];
+        return [text(standard), schema_name(context, home), text(info.name)];
     }
     let (catalog, id) = (context.catalog, element.unwrap_or(type_oid));
     let user = catalog.types.get(&id).map(|user| (user.schema, &user.name));
@@ -144,5 +146,77 @@ pub(super) fn element_types(rows: &mut Builder, context: &SystemContext<'_>) {
         for (number, ty) in types.enumerate() {
             add(routine.schema, &specific_name(routine), "ROUTINE", number, ty.oid);
         }
+    }
+}
+
+/// The attributes of composite types.
+pub(super) fn attributes(rows: &mut Builder, context: &SystemContext<'_>) {
+    for composite in user(context).filter(|relation| relation.kind == RelationKind::Composite) {
+        for (at, column) in composite.live_columns() {
+            let own = described(context, declared_type(column))
+                .into_iter()
+                .map(|(name, value)| match name {
+                    "udt_catalog" => ("attribute_udt_catalog", value),
+                    "udt_schema" => ("attribute_udt_schema", value),
+                    "udt_name" => ("attribute_udt_name", value),
+                    _ => (name, value),
+                });
+            rows.row(
+                own.chain(qualified(
+                    context,
+                    ["udt_catalog", "udt_schema", "udt_name"],
+                    composite.schema,
+                    &composite.name,
+                ))
+                .chain([
+                    ("attribute_name", text(&column.name)),
+                    ("ordinal_position", Datum::Int4(i32::from(at) + 1)),
+                    ("is_nullable", text("YES")),
+                    ("dtd_identifier", text((at + 1).to_string())),
+                    ("is_derived_reference_attribute", text("NO")),
+                ]),
+            );
+        }
+    }
+}
+
+/// The view `user_defined_types`.
+pub(super) fn composites(rows: &mut Builder, context: &SystemContext<'_>) {
+    const NAME: [&str; 3] = [
+        "user_defined_type_catalog",
+        "user_defined_type_schema",
+        "user_defined_type_name",
+    ];
+    for composite in user(context).filter(|relation| relation.kind == RelationKind::Composite) {
+        let facts = [
+            ("user_defined_type_category", text("STRUCTURED")),
+            ("is_instantiable", text("YES")),
+        ];
+        rows.row(
+            qualified(context, NAME, composite.schema, &composite.name)
+                .into_iter()
+                .chain(facts),
+        );
+    }
+}
+
+/// The collations, with their padding or else with their character set.
+pub(super) fn collations(rows: &mut Builder, context: &SystemContext<'_>, has_padding: bool) {
+    for name in ["default", "C", "POSIX"] {
+        let fact = if has_padding {
+            ("pad_attribute", text("NO PAD"))
+        } else {
+            ("character_set_name", text("UTF8"))
+        };
+        rows.row(
+            qualified(
+                context,
+                ["collation_catalog", "collation_schema", "collation_name"],
+                PG_CATALOG,
+                name,
+            )
+            .into_iter()
+            .chain([fact]),
+        );
     }
 }

@@ -2,7 +2,9 @@
 
 mod constraints;
 mod data_types;
+mod grants;
 mod routines;
+mod usage;
 
 use storage::Datum;
 
@@ -30,7 +32,28 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
         "referential_constraints" => constraints::referential_constraints(rows, context),
         "check_constraints" => constraints::check_constraints(rows, context),
         "table_privileges" | "role_table_grants" => privileges(context, |_, values| rows.row(values)),
-        "column_privileges" => column_privileges(rows, context),
+        "column_privileges" | "role_column_grants" => column_privileges(rows, context),
+        "routine_privileges" | "role_routine_grants" => grants::routines(rows, context),
+        "usage_privileges" | "role_usage_grants" => grants::usage(rows, context),
+        "udt_privileges" | "role_udt_grants" => grants::row_types(rows, context),
+        "attributes" => data_types::attributes(rows, context),
+        "user_defined_types" => data_types::composites(rows, context),
+        "collations" | "collation_character_set_applicability" => {
+            data_types::collations(rows, context, name == "collations")
+        }
+        "column_column_usage" => usage::generated_columns(rows, context),
+        "column_domain_usage" => usage::column_domains(rows, context),
+        "column_udt_usage" => usage::column_types(rows, context),
+        "constraint_table_usage" => usage::constraint_tables(rows, context),
+        "domain_constraints" => usage::domain_constraints(rows, context),
+        "domain_udt_usage" => usage::domain_types(rows, context),
+        "view_table_usage" => usage::view_tables(rows, context),
+        "view_column_usage" => usage::view_columns(rows, context),
+        "information_schema_catalog_name" => rows.row([("catalog_name", database(context))]),
+        "administrable_role_authorizations" => {
+            applicable_roles(rows, context);
+            rows.retain("is_grantable", &text("YES"));
+        }
         "domains" => data_types::domains(rows, context),
         "element_types" => data_types::element_types(rows, context),
         "routines" => routines::routines(rows, context),
@@ -56,6 +79,14 @@ pub(super) fn fill(name: &str, rows: &mut Builder, context: &SystemContext<'_>) 
 
 fn database(context: &SystemContext<'_>) -> Datum {
     text(context.session.current_database())
+}
+
+/// The columns `…_catalog`, `…_schema` and `…_name` of an object.
+fn qualified(context: &SystemContext<'_>, columns: [&'static str; 3], schema: u32, name: &str) -> Values {
+    columns
+        .into_iter()
+        .zip([database(context), schema_name(context, schema), text(name)])
+        .collect()
 }
 
 fn yes_no(value: bool) -> Datum {

@@ -18,5 +18,5 @@ pub use definition::*;
 pub use operator::Operator;
 pub use registry::{
     Builtins, all, all_casts, all_operators, by_name, by_oid, canonical_jsonpath, cast, equality, install, is_portable,
-    less, operator_by_oid, operators, prefix_operators, sql_json,
+    less, operator_by_oid, operator_on, operators, prefix_operators, sql_json,
 };

@@ -231,6 +231,15 @@ pub fn equality(type_oid: u32) -> Option<&'static Function> {
     by_oid(equal.function)
 }
 
+/// The operator of a symbol between two values of a type.
+pub fn operator_on(symbol: &str, type_oid: u32) -> Option<&'static Operator> {
+    let order = order_type(type_oid);
+    operators(symbol)
+        .iter()
+        .copied()
+        .find(|operator| operator.left == order && operator.right == order)
+}
+
 /// Less-than of a type's default btree order. `None` for types without one.
 pub fn less(type_oid: u32) -> Option<&'static Function> {
     registry().orders.get(&order_type(type_oid)).map(|(_, less)| *less)

@@ -99,7 +99,15 @@ impl Binder<'_> {
         };
         Ok(Expr {
             kind: ExprKind::Array { elements, nested },
-            ty: Type::new(array_type),
+            // An array of anonymous records keeps their shape.
+            ty: Type::with_modifier(
+                array_type,
+                if array_type == oid::RECORD_ARRAY {
+                    ty.modifier
+                } else {
+                    -1
+                },
+            ),
             position,
         })
     }

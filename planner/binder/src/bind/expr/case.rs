@@ -64,7 +64,13 @@ impl Binder<'_> {
         let (mut all, mut ty) = self.unify(all, "CASE")?;
         let mut results = all.split_off(1);
         if ty.oid == oid::RECORD {
-            ty = results.first().map_or(ty, |first| first.ty);
+            // A NULL has no shape.
+            ty = results
+                .iter()
+                .chain(&all)
+                .map(|result| result.ty)
+                .find(|ty| ty.modifier >= 0)
+                .unwrap_or(ty);
         }
         let otherwise = all.pop().map(Box::new);
         let branches = conditions.into_iter().zip(results.drain(..)).collect();

@@ -139,17 +139,24 @@ impl Binder<'_> {
     fn apply_extensions(&self, name: &str, schema: Option<&str>, found: &mut Cow<'static, [&'static Function]>) {
         use crate::types::extension::Extension;
         let all = functions::by_name(name);
-        let owner = match name {
+        let is_qualified = schema.is_some_and(|schema| schema != PG_CATALOG);
+        let owner = |function: &Function| match name {
             // pgcrypto has it too.
-            "gen_random_uuid" if schema.is_some_and(|schema| schema != PG_CATALOG) => Some(Extension::Pgcrypto),
-            _ => all.first().and_then(|function| Extension::owning(function.oid)),
+            "gen_random_uuid" if is_qualified => Some(Extension::Pgcrypto),
+            _ => Extension::owning(function.oid),
         };
-        if let Some(owner) = owner {
-            let home = self.catalog.extension(self.session, owner);
+        if all.iter().any(|function| owner(function).is_some()) {
             // Stored SQL names every built-in function with pg_catalog.
-            let is_meant =
-                home.is_some_and(|(home, _)| schema.is_none_or(|schema| schema == home.name || schema == PG_CATALOG));
-            *found = Cow::Borrowed(if is_meant { all } else { &[] });
+            let is_meant = |owner| {
+                self.catalog
+                    .extension(self.session, owner)
+                    .is_some_and(|(home, _)| !is_qualified || schema == Some(&home.name))
+            };
+            *found = all
+                .iter()
+                .copied()
+                .filter(|function| owner(function).map_or(!is_qualified, is_meant))
+                .collect();
         }
     }
 

@@ -63,6 +63,17 @@ impl Binder<'_> {
                 })
             }
         };
+        let is_exclusion = |id: &u32| {
+            target
+                .table
+                .indexes
+                .iter()
+                .any(|index| index.id == *id && index.is_exclusion())
+        };
+        if update.is_some() && arbiters.iter().any(is_exclusion) {
+            let message = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
         Ok(OnConflict { arbiters, update })
     }
 
@@ -81,7 +92,9 @@ impl Binder<'_> {
                 .iter()
                 .find(|constraint| constraint.name == ident.value);
             let index = found.and_then(|constraint| match &constraint.kind {
-                ConstraintKind::PrimaryKey { index } | ConstraintKind::Unique { index } => Some(*index),
+                ConstraintKind::PrimaryKey { index }
+                | ConstraintKind::Unique { index }
+                | ConstraintKind::Exclusion { index } => Some(*index),
                 ConstraintKind::Check { .. } | ConstraintKind::Foreign { .. } => None,
             });
             return match (found, index) {

@@ -316,7 +316,9 @@ pub(super) fn equality(conjunct: &Expr, left: &Layout, right: &Layout) -> Option
         return None;
     };
     let [first, second] = args.as_slice() else { return None };
-    let is_equal = is_plain_equality(function) || function.name == "bpchareq";
+    let is_equal = is_plain_equality(function)
+        || function.name == "bpchareq"
+        || (function.name == "citext_eq" && !function.is_routine());
     let same_width = first.ty.oid == second.ty.oid || plain_comparison(function) == Some(Comparison::Equal);
     if !is_equal || !same_width || conjunct.has_subquery() || conjunct.is_volatile() {
         return None;

@@ -49,7 +49,6 @@ use crate::relational::operators::spool::SpoolPlan;
 use crate::relational::operators::values::ValuesPlan;
 use crate::relational::plan::Plan;
 use crate::relational::read_paths::QueryReads;
-use crate::types::oid;
 use crate::{SqlError, SqlResult, SqlState, Type};
 
 /// Columns that somebody above reads.
@@ -593,12 +592,7 @@ fn row_keys(rel: &Rel, layout: &Layout) -> Vec<Program> {
 }
 
 fn key_program(slot: usize, ty: Type) -> Program {
-    let program = Program::slot(slot, ty);
-    if ty.oid == oid::BPCHAR {
-        program.trimmed()
-    } else {
-        program
-    }
+    Program::slot(slot, ty).into_key()
 }
 
 /// A program that reads a column.
