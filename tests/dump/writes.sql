@@ -25,8 +25,14 @@ SELECT * FROM inn.guest ORDER BY id;
 SELECT inn.name_of(1), inn.glue(is_near::text), has_column_privilege('public', 'inn.guest', 'name', 'update') FROM inn.near;
 SELECT policyname, permissive, cmd, qual, with_check FROM pg_policies;
 SELECT reloptions, relrowsecurity FROM pg_class WHERE oid IN ('inn.near'::regclass, 'inn.guest'::regclass) ORDER BY relname;
-INSERT INTO inn.booking (guest, room, nights) VALUES ('Bob', 1, '[3,5)');
-INSERT INTO inn.booking (guest, room, nights) VALUES ('ANN', 2, '[3,5)');
+DO $$ BEGIN
+  INSERT INTO inn.booking (guest, room, nights) VALUES ('Cy', 1, '[3,5)');
+  RAISE 'the exclusion constraint is lost';
+EXCEPTION WHEN exclusion_violation THEN END $$;
+DO $$ BEGIN
+  INSERT INTO inn.booking (guest, room, nights) VALUES ('ANN', 2, '[3,5)');
+  RAISE 'the key no longer ignores case';
+EXCEPTION WHEN unique_violation THEN END $$;
 INSERT INTO inn.booking (guest, room, nights) VALUES ('bob', 1, '[4,5)');
 SELECT * FROM inn.booking ORDER BY guest;
 SELECT indexdef FROM pg_indexes WHERE tablename = 'booking' ORDER BY indexname;

@@ -259,6 +259,7 @@ fn extension_members(rows: &mut Builder, context: &SystemContext<'_>) {
         .iter()
         .map(|function| ("pg_proc", function.oid))
         .chain(operators)
+        .chain(crate::types::all().iter().map(|info| ("pg_type", info.oid)))
         .chain(classes);
     members.extend(built_in.filter_map(|member| {
         Some((

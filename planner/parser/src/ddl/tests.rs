@@ -63,12 +63,7 @@ fn missing_features_are_named() {
         ("ALTER ROLE r REPLICATION", "role option REPLICATION"),
         ("ALTER SYSTEM SET work_mem = '1MB'", "ALTER SYSTEM"),
         ("COMMENT ON RULE g ON t IS 'x'", "COMMENT ON RULE"),
-        (
-            "ALTER INDEX i SET TABLESPACE s",
-            "ALTER INDEX other than RENAME TO and ATTACH PARTITION",
-        ),
         ("CREATE OR REPLACE RULE r AS ON INSERT TO t DO NOTHING", "CREATE RULE"),
-        ("CREATE TABLE t (a int, EXCLUDE (a WITH =))", "an exclusion constraint"),
         ("CREATE TABLE t OF u", "a typed table (CREATE TABLE OF)"),
         ("CREATE USER MAPPING FOR r SERVER s", "CREATE USER MAPPING"),
         ("DROP OPERATOR CLASS c USING btree", "DROP OPERATOR CLASS"),
