@@ -83,7 +83,7 @@ class Program:
     # A change of version installs the program again.
     version: str
     registry: str
-    # What is run, for the table in docs/compatibility.md.
+    # What is run, as the log says it.
     scenario: str
     # Fills the empty folder that it is given. Raises Missing if a tool or the registry is not there.
     install: Callable[[Path], None]

@@ -77,7 +77,7 @@ def run_scenario(program: Program, home: Path, folder: Path, node_count: int, op
 def attempt(name: str, node_count: int, result: table.Result, options: argparse.Namespace) -> None:
     """Runs a program once, and notes the outcome in `result`."""
     title = name + (" on three nodes" if node_count == 3 else "")
-    print(f"-- {title}", flush=True)
+    print(f"-- {title}: {result.program.scenario}", flush=True)
     if not (POSTGRES_BIN / "pg_dump").exists():
         raise Missing(f"psql and pg_dump of PostgreSQL 15 in {POSTGRES_BIN}")
     folder = Path(tempfile.mkdtemp(prefix=f"cambium-{name}-"))

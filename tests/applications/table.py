@@ -7,7 +7,7 @@ from harness import Program
 
 DOCUMENT = Path(__file__).resolve().parents[2] / "docs/compatibility.md"
 START, END = "<!-- applications -->", "<!-- /applications -->"
-HEADER = ["| program | version | what was run | result |", "|---|---|---|---|"]
+HEADER = ["| program | version | result |", "|---|---|---|"]
 
 
 @dataclass
@@ -26,7 +26,7 @@ class Result:
             verdict = ", ".join(("passes" if passed else "**fails**") + (" on three nodes" if nodes == 3 else "")
                                 for nodes, passed in self.passed.items())
         program, remark = self.program, f": {self.remark}" if self.remark else ""
-        return f"| {program.name} | {program.version} ({program.registry}) | {program.scenario} | {verdict}{remark} |"
+        return f"| {program.name} | {program.version} ({program.registry}) | {verdict}{remark} |"
 
 
 def write(results: list[Result], names: set[str]) -> None:
