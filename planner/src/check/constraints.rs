@@ -44,7 +44,7 @@ impl<'a> RowConstraints<'a> {
         let mut leave_out = |what: &str, name: &str| {
             let table = &table.name;
             left_out.push(format!(
-                "{what} \"{name}\" of table \"{table}\" is not verified: it is not immutable"
+                "{what} \"{name}\" of table \"{table}\" is not verified: it is not immutable, or not validated"
             ));
         };
         for constraint in table.constraints.iter().filter(|constraint| !constraint.is_unproven) {
@@ -66,7 +66,7 @@ impl<'a> RowConstraints<'a> {
             }
         }
         for (at, column) in table.live_columns() {
-            match has_immutable_checks(
+            match has_verifiable_checks(
                 catalog,
                 session,
                 column.domain.unwrap_or(column.ty.oid),
@@ -148,8 +148,8 @@ fn is_immutable(catalog: &Catalog, session: &dyn SessionView, table: &Relation, 
     Ok(!varies)
 }
 
-/// Whether the conditions of a domain, or of the domains inside of a type, are all immutable.
-fn has_immutable_checks(
+/// Whether the conditions of a domain, or of the domains inside of a type, are all immutable and validated.
+fn has_verifiable_checks(
     catalog: &Catalog,
     session: &dyn SessionView,
     ty: u32,
@@ -164,7 +164,7 @@ fn has_immutable_checks(
     let mut inner = Vec::new();
     if let Some(UserTypeKind::Domain(own)) = catalog.types.get(&ty).map(|user| &user.kind) {
         for check in &own.checks {
-            if !is_immutable(catalog, session, &domain::value_row(own.base), &check.expression)? {
+            if check.is_unproven || !is_immutable(catalog, session, &domain::value_row(own.base), &check.expression)? {
                 return Ok(false);
             }
         }
@@ -177,7 +177,7 @@ fn has_immutable_checks(
         );
     }
     for ty in inner {
-        if !has_immutable_checks(catalog, session, ty, visited)? {
+        if !has_verifiable_checks(catalog, session, ty, visited)? {
             return Ok(false);
         }
     }
