@@ -89,7 +89,7 @@ class Program:
     install: Callable[[Path], None]
     # Raises Failed if a result is wrong. It may return a remark for the table, such as a score.
     run: Callable[[Job], str | None]
-    # In the subset that CI runs: about 30 seconds at most on a debug build, once installed.
+    # In the subset of --quick: about 30 seconds at most on a debug build, once installed.
     is_quick: bool = False
     # Also run on three nodes.
     is_queue: bool = False

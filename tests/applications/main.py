@@ -28,7 +28,7 @@ MODULES = {path.stem.replace("_", "-"): f"programs.{path.stem}" for path in sort
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/applications", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="PROGRAM", help=f"by default all: {', '.join(MODULES)}")
-    parser.add_argument("--quick", action="store_true", help="only the programs that CI runs")
+    parser.add_argument("--quick", action="store_true", help="only the programs that take under a minute")
     parser.add_argument("--nodes", type=int, choices=[1, 3],
                         help="by default one, and three too for the queues; 3 without names runs only the queues")
     parser.add_argument("--postgres", action="store_true", help="on PostgreSQL 15, which shows that a scenario is right")
